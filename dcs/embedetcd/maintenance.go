@@ -142,7 +142,7 @@ func (s *Server) defragment(ctx context.Context, full bool) error {
 	if isLeader && successor != 0 {
 		s.cfg.logger().Info("transferring etcd leadership to defragment the database",
 			"to", fmt.Sprintf("%x", successor))
-		return s.stepDown(ctx, successor)
+		return s.replaceLeader(ctx, uint64(srv.MemberID()), successor)
 	}
 	before, start := srv.Backend().Size(), time.Now()
 	if err := srv.Backend().Defrag(); err != nil {
@@ -162,15 +162,15 @@ func (s *Server) Others(ctx context.Context) []members.Member {
 	return others
 }
 
-// Members returns all members as this one knows them, without their health. It needs no majority.
-// A member that has just joined knows none until it has caught up.
+// Members returns all members as this one knows them, and which one is the leader, but not their
+// health. It needs no majority. A member that has just joined knows none until it has caught up.
 func (s *Server) Members() []members.Member {
 	if !s.etcd.Server.IsMemberExist(s.etcd.Server.MemberID()) {
 		return nil // it may be replaying an old membership
 	}
 	all := asMembers(s.etcd.Server.Cluster().Members())
 	for i := range all {
-		all[i].NewPeerURLs = s.newPeerURLs(all[i])
+		all[i].NewPeerURLs, all[i].Leader = s.newPeerURLs(all[i]), all[i].ID == s.etcd.Server.Lead()
 	}
 	return all
 }

@@ -4,21 +4,22 @@ import (
 	"context"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/etcd/etcdprocess"
 )
 
 const (
 	leadershipInterval = time.Second
-	successorTimeout   = time.Second
+	successorTimeout   = 2 * time.Second // a TLS connection to a distant site takes four round trips
 	transferTimeout    = 5 * time.Second
 	// maxTransferPause bounds the pause between two transfers of a leadership that keeps returning.
 	maxTransferPause = 10 * time.Minute
 )
 
-// AvoidLeadership hands etcd's leadership to another host while node leads its cluster. A new
-// leader of etcd restarts the time of all leases, so the loss of a host that leads both would delay
-// the failover by an election and up to a ttl. It returns when ctx ends.
+// AvoidLeadership keeps etcd's leader off this host, and out of its site, while node is the
+// primary. A new leader of etcd restarts the time of all leases, so losing both together would
+// delay the failover by an election and up to a ttl. It returns when ctx ends.
 func (m *Member) AvoidLeadership(ctx context.Context, node *ha.Node) {
 	ticker := time.NewTicker(leadershipInterval)
 	defer ticker.Stop()
@@ -29,31 +30,54 @@ func (m *Member) AvoidLeadership(ctx context.Context, node *ha.Node) {
 			return
 		case <-ticker.C:
 		}
-		server, st, now := m.currentServer(), node.Status(), node.Now()
-		if server == nil || st == nil {
-			continue
+		m.checkLeadership(ctx, node, &pace)
+	}
+}
+
+// statusSource is the part of ha.Node that says whether it is the primary.
+type statusSource interface {
+	Status() *ha.Status
+	Now() time.Time
+}
+
+func (m *Member) checkLeadership(ctx context.Context, node statusSource, pace *transferPace) {
+	server, st, now := m.currentServer(), node.Status(), node.Now()
+	if server == nil || st == nil {
+		return
+	}
+	asking, cancel := context.WithTimeout(ctx, successorTimeout)
+	defer cancel()
+	leader, moves := planMoves(server.Members(asking), m.config.Name, st)
+	if !pace.isDue(now, isSettledLeader(st, now), len(moves) > 0) {
+		return
+	}
+	for _, mv := range moves {
+		successor, ok := findSuccessor(ctx, server, mv)
+		if !isSettledLeader(node.Status(), node.Now()) { // a switchover may have begun meanwhile
+			return
 		}
-		if pace.isDue(now, isSettledLeader(st, now), server.Leads(ctx)) && m.transfer(ctx, server, node) {
-			pace.recordTransfer(now, st.Settings.TTL)
+		if ok {
+			m.transfer(ctx, server, leader, successor, mv.awayFrom)
+			pace.recordTransfer(node.Now(), st.Settings.TTL)
+			return
 		}
 	}
 }
 
-// transfer reports whether it has tried to hand the leadership over.
-func (m *Member) transfer(ctx context.Context, server *etcdprocess.Process, node *ha.Node) bool {
-	asking, cancel := context.WithTimeout(ctx, successorTimeout)
+func findSuccessor(ctx context.Context, server *etcdprocess.Process, mv move) (members.Member, bool) {
+	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
-	successor, ok := server.Successor(asking)
-	if !ok || !isSettledLeader(node.Status(), node.Now()) { // a switchover may have begun meanwhile
-		return false
-	}
-	m.log.Info("transferring etcd leadership away from the primary's host", "to", successor.Name)
+	return server.SuccessorAmong(ctx, mv.survivors, mv.candidates)
+}
+
+func (m *Member) transfer(ctx context.Context, server *etcdprocess.Process, from, to members.Member, awayFrom string) {
+	m.log.Info("transferring etcd leadership away from the primary's "+awayFrom, "from", from.Name, "to", to.Name)
 	moving, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	if err := server.TransferLeadership(moving, successor); err != nil && ctx.Err() == nil && server.Leads(ctx) {
-		m.log.Warn("this host is still the etcd leader: a failover after its loss would take longer", "error", err)
+	if err := server.TransferLeadershipFrom(moving, from.ID, to); err != nil && ctx.Err() == nil {
+		m.log.Warn("could not move etcd's leader away from the primary's "+awayFrom+
+			": a failover after the loss of that "+awayFrom+" may take longer", "error", err)
 	}
-	return true
 }
 
 // isSettledLeader reports whether the node leads, could be replaced, and is in no operation that a
@@ -76,13 +100,13 @@ type transferPace struct {
 
 // isDue is called at each check. A transfer has to be wanted twice in a row, which leaves a new
 // leader and its standbys time for their writes.
-func (p *transferPace) isDue(now time.Time, leadsCluster, leadsEtcd bool) bool {
+func (p *transferPace) isDue(now time.Time, isPrimary, isMisplaced bool) bool {
 	isOver := !now.Before(p.next)
-	if isOver && !leadsEtcd {
+	if isOver && !isMisplaced {
 		p.pause = 0
 	}
 	wasWanted := p.wasWanted
-	p.wasWanted = leadsCluster && leadsEtcd
+	p.wasWanted = isPrimary && isMisplaced
 	return wasWanted && p.wasWanted && isOver
 }
 

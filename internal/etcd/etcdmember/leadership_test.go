@@ -12,8 +12,8 @@ import (
 func TestTransferPace(t *testing.T) {
 	always := func(int) bool { return true }
 	for name, tc := range map[string]struct {
-		leadsCluster, leadsEtcd func(second int) bool
-		want                    []int
+		isPrimary, isMisplaced func(second int) bool
+		want                   []int
 	}{
 		"it always returns": {always, always, []int{1, 7, 19, 43, 91}},
 		"it stays away":     {always, func(s int) bool { return s%30 < 2 }, []int{1, 31, 61, 91}},
@@ -23,7 +23,7 @@ func TestTransferPace(t *testing.T) {
 		var pace transferPace
 		var got []int
 		for s := range 100 {
-			if now := time.Unix(int64(s), 0); pace.isDue(now, tc.leadsCluster(s), tc.leadsEtcd(s)) {
+			if now := time.Unix(int64(s), 0); pace.isDue(now, tc.isPrimary(s), tc.isMisplaced(s)) {
 				pace.recordTransfer(now, 3*time.Second)
 				got = append(got, s)
 			}

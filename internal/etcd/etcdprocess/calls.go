@@ -96,14 +96,6 @@ func (p *Process) Alive(ctx context.Context) bool {
 	return a.OK
 }
 
-// Leads is embedetcd.Server.Leads. It is false if the process does not answer at once.
-func (p *Process) Leads(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, answerGrace)
-	defer cancel()
-	a, _ := p.call(ctx, request{Method: leads})
-	return a.OK
-}
-
 // Others is embedetcd.Server.Others. It fails if the process does not answer.
 func (p *Process) Others(ctx context.Context) ([]members.Member, error) {
 	a, err := p.call(ctx, request{Method: others})
@@ -128,17 +120,17 @@ func (p *Process) AwaitHandover(ctx context.Context) error {
 	return err
 }
 
-// Successor is embedetcd.Server.Successor. There is none if the process does not answer.
-func (p *Process) Successor(ctx context.Context) (members.Member, bool) {
-	if a, _ := p.call(ctx, request{Method: successor}); a.OK {
+// SuccessorAmong is embedetcd.Server.SuccessorAmong. There is none if the process does not answer.
+func (p *Process) SuccessorAmong(ctx context.Context, survivors, candidates []uint64) (members.Member, bool) {
+	if a, _ := p.call(ctx, request{Method: successor, Survivors: survivors, Candidates: candidates}); a.OK {
 		return a.Members[0], true
 	}
 	return members.Member{}, false
 }
 
-// TransferLeadership is embedetcd.Server.TransferLeadership.
-func (p *Process) TransferLeadership(ctx context.Context, to members.Member) error {
-	_, err := p.call(ctx, request{Method: transferLeadership, Successor: to})
+// TransferLeadershipFrom is embedetcd.Server.TransferLeadershipFrom.
+func (p *Process) TransferLeadershipFrom(ctx context.Context, leader uint64, to members.Member) error {
+	_, err := p.call(ctx, request{Method: transferLeadership, Leader: leader, Successor: to})
 	return err
 }
 

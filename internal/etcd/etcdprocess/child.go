@@ -128,15 +128,13 @@ func answer(ctx context.Context, s *embedetcd.Server, r request) *reply {
 		err = s.WaitReady(ctx)
 	case alive:
 		a.OK = s.Alive(ctx)
-	case leads:
-		a.OK = s.Leads()
 	case others:
 		a.Members = s.Others(ctx)
 	case successor:
 		a.Members = make([]members.Member, 1)
-		a.Members[0], a.OK = s.Successor(ctx)
+		a.Members[0], a.OK = s.SuccessorAmong(ctx, r.Survivors, r.Candidates)
 	case transferLeadership:
-		err = s.TransferLeadership(ctx, r.Successor)
+		err = s.TransferLeadershipFrom(ctx, r.Leader, r.Successor)
 	case prepareRestart:
 		err = s.PrepareRestart(ctx)
 	case agents:

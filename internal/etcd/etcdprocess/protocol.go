@@ -38,7 +38,6 @@ type method int
 const (
 	waitReady method = iota
 	alive
-	leads
 	others
 	successor
 	transferLeadership
@@ -54,11 +53,15 @@ const (
 )
 
 type request struct {
-	ID        uint64
-	Method    method
-	Timeout   time.Duration  `json:",omitzero"`
-	Successor members.Member `json:",omitzero"`
-	Agent     members.Agent  `json:",omitzero"`
+	ID      uint64
+	Method  method
+	Timeout time.Duration `json:",omitzero"`
+	Agent   members.Agent `json:",omitzero"`
+
+	Leader     uint64         `json:",omitzero"`
+	Successor  members.Member `json:",omitzero"`
+	Survivors  []uint64       `json:",omitzero"`
+	Candidates []uint64       `json:",omitzero"`
 }
 
 // reply has the results of any method.
