@@ -10,8 +10,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-func (c *cluster) hasCascade() bool { return len(c.Nodes) > 2 }
-
 // arrangeCascade lets the third member stream from the present standby.
 func (c *cluster) arrangeCascade(ctx context.Context) error {
 	last := c.leader.Others()[1]
@@ -32,7 +30,7 @@ func (c *cluster) arrangeCascade(ctx context.Context) error {
 
 // awaitStandbys returns the leader when all other members stream, from whichever upstream.
 func (c *cluster) awaitStandbys(ctx context.Context) (*testcluster.Node, error) {
-	if !c.hasCascade() {
+	if !c.hasCascade {
 		return c.WaitStreaming(ctx)
 	}
 	const query = "select not pg_is_in_recovery() or " +

@@ -29,12 +29,13 @@ const (
 	roundTimeout = 15 * time.Minute
 )
 
-// cluster has a leader and one standby. A third member would only compete for the disk and the
-// cores, which members do not share in real life. Only the system cascaded has one.
+// cluster has a leader and, by default, one standby. A third member competes for the disk and the
+// cores, which members do not share in real life.
 type cluster struct {
 	*testcluster.Cluster
 	leader, standby *testcluster.Node
 	mode            mode
+	hasCascade      bool  // the third member streams from standby
 	gigabytes       int   // of shared buffers
 	longRecovery    int64 // bytes of WAL that crashLong leaves to recover
 }
@@ -122,7 +123,7 @@ func (c *cluster) waitStreaming(ctx context.Context) (err error) {
 	if c.leader, err = c.awaitStandbys(ctx); err != nil {
 		return err
 	}
-	if c.standby = c.leader.Others()[0]; c.hasCascade() {
+	if c.standby = c.leader.Others()[0]; c.hasCascade {
 		return c.arrangeCascade(ctx)
 	}
 	return nil
@@ -131,24 +132,29 @@ func (c *cluster) waitStreaming(ctx context.Context) (err error) {
 // settle sets the mode, and waits until the agents know that the standby could take over.
 func (c *cluster) settle(ctx context.Context, m mode) error {
 	if c.mode != m {
-		if err := c.PatchConfig(ctx, map[string]any{"synchronous_mode": m == synchronous}); err != nil {
+		change := map[string]any{"synchronous_mode": m != asynchronous, "synchronous_mode_strict": m == strict}
+		if err := c.PatchConfig(ctx, change); err != nil {
 			return err
 		}
 		c.mode = m
 	}
 	check, state := "/async", "async"
-	if m == synchronous {
+	if m != asynchronous {
 		check, state = "/sync", "sync"
 	}
-	query := "select sync_state = '" + state + "' from pg_stat_replication"
+	// Of two standbys, one stays asynchronous. "sync" sorts after the other states.
+	query := "select max(sync_state) = '" + state + "' from pg_stat_replication"
 	if err := c.await(ctx, string(m)+" replication", query); err != nil {
 		return err
 	}
 	return testcluster.Await(ctx, "the standby's agent", func(ctx context.Context) error {
-		if code := c.standby.HealthStatus(ctx, check); code != http.StatusOK {
-			return fmt.Errorf("GET %s: %d", check, code)
+		for _, n := range c.leader.Others() {
+			if (n == c.standby || !c.hasCascade) && n.HealthStatus(ctx, check) == http.StatusOK {
+				c.standby = n
+				return nil
+			}
 		}
-		return nil
+		return fmt.Errorf("no standby answers GET %s with 200", check)
 	})
 }
 
@@ -164,7 +170,7 @@ func (c *cluster) useBuffers(ctx context.Context) error {
 }
 
 func (c *cluster) awaitReplay(ctx context.Context) error {
-	const replayed = "select pg_current_wal_lsn() - replay_lsn < 1e5 from pg_stat_replication"
+	const replayed = "select pg_current_wal_lsn() - min(replay_lsn) < 1e5 from pg_stat_replication"
 	return c.await(ctx, "the standby's replay", replayed)
 }
 

@@ -6,10 +6,12 @@
 //
 //	make bench-large PATRONI=DIR
 //	go run ./bench large [-n 5] [-event LIST] [-mode LIST] [-patroni DIR]
-//		[-against DIR] [-cascade] [-buffers GB] [-json FILE] [-picture FILE]
+//		[-members N] [-against DIR] [-cascade] [-buffers GB] [-json FILE] [-picture FILE]
 //
-// The systems take turns, and the machine should do nothing else. Rounds that are already in FILE
-// are skipped. The exit code is 1 if a round lost an acknowledged row or saw two primaries.
+// The systems take turns, in an order that is reversed in each round, and the machine should do
+// nothing else. The mode strict needs -members 3, as commits would otherwise wait for the former
+// primary. Rounds that are already in FILE are skipped. The exit code is 1 if a round lost an
+// acknowledged row or saw two primaries.
 package large
 
 import (
@@ -44,7 +46,11 @@ type mode string
 const (
 	asynchronous mode = "asynchronous"
 	synchronous  mode = "synchronous"
+	strict       mode = "strict" // synchronous, and commits wait if there is no standby
 )
+
+// modes lists them all, in the order of the report.
+var modes = []mode{asynchronous, synchronous, strict}
 
 // plan names one round.
 type plan struct {
@@ -59,7 +65,7 @@ type options struct {
 	events, modes                 string
 	pgBin, patroni, file, picture string
 	against                       string
-	buffers                       int
+	buffers, members              int
 	cascade, keepsLogs            bool
 }
 
@@ -72,7 +78,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.StringVar(&o.events, "event", "switchover,stop,crash,crash-long,crash-quiet,crash-behind",
 		"events, with commas")
 	flags.IntVar(&o.recovery, "recovery", 2048, "megabytes of WAL that crash-long leaves to recover")
-	flags.StringVar(&o.modes, "mode", "asynchronous,synchronous", "kinds of replication, with commas")
+	flags.StringVar(&o.modes, "mode", "asynchronous,synchronous", fmt.Sprint("some of ", modes, ", with commas"))
+	flags.IntVar(&o.members, "members", 2, "members of each cluster: 2, or 3 for a second standby")
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to measure it too")
 	flags.StringVar(&o.against, "against", "", "directory with tanist and tanistctl of another version, to compare")
 	flags.BoolVar(&o.cascade, "cascade", false, "also measure with a third member, which streams from the standby")
@@ -119,15 +126,15 @@ func (o options) plans() (plans []plan, err error) {
 	if o.buffers > 1 {
 		systems = append(systems, baseline)
 	}
-	modes, err := parseList(o.modes, asynchronous, synchronous)
+	chosenModes, err := o.chosenModes()
 	if err != nil {
-		return nil, fmt.Errorf("-mode: %w", err)
+		return nil, err
 	}
 	chosen, err := parseList(o.events, events...)
 	if err != nil {
 		return nil, fmt.Errorf("-event: %w", err)
 	}
-	for _, m := range modes {
+	for _, m := range chosenModes {
 		for _, e := range chosen {
 			for round := 1; round <= o.rounds; round++ {
 				for _, s := range systems {
@@ -135,10 +142,25 @@ func (o options) plans() (plans []plan, err error) {
 						plans = append(plans, plan{m, e, s, round})
 					}
 				}
+				slices.Reverse(systems) // a round leaves work for the disk, which the next one pays for
 			}
 		}
 	}
 	return plans, nil
+}
+
+// chosenModes returns the modes of -mode, if they fit the number of members.
+func (o options) chosenModes() ([]mode, error) {
+	chosen, err := parseList(o.modes, modes...)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("-mode: %w", err)
+	case o.members != 2 && o.members != 3:
+		return nil, errors.New("-members must be 2 or 3")
+	case o.members == 2 && slices.Contains(chosen, strict):
+		return nil, errors.New("strict mode needs a second standby (hint: -members 3)")
+	}
+	return chosen, nil
 }
 
 func parseList[T ~string](text string, known ...T) (list []T, err error) {
@@ -218,7 +240,7 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 			return nil, err
 		}
 	}
-	agents, nodes, gigabytes := r.env.Programs, 2, max(r.buffers, 1)
+	agents, nodes, gigabytes := r.env.Programs, r.members, max(r.buffers, 1)
 	switch s {
 	case patroni:
 		agents, err = r.env.Patroni(r.patroni)
@@ -236,7 +258,7 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 	if c, err = newCluster(ctx, agents, r.env.PGBin, nodes, gigabytes); err != nil {
 		return nil, err
 	}
-	r.clusters[s], c.longRecovery = c, int64(r.recovery)<<20
+	r.clusters[s], c.longRecovery, c.hasCascade = c, int64(r.recovery)<<20, s == cascaded
 	if err := c.fill(ctx); err != nil {
 		return nil, errors.Join(err, harness.KeepLogs(c.Cluster, "large", r.errOut))
 	}

@@ -65,3 +65,19 @@ func TestReport(t *testing.T) {
 		t.Error("a lost row is no error")
 	}
 }
+
+func TestSystemsTakeTurnsToGoFirst(t *testing.T) {
+	o := options{rounds: 2, members: 3, modes: "strict", events: "switchover", patroni: "somewhere"}
+	plans, err := o.plans()
+	want := []plan{
+		{strict, switchover, tanist, 1}, {strict, switchover, patroni, 1},
+		{strict, switchover, patroni, 2}, {strict, switchover, tanist, 2},
+	}
+	if !slices.Equal(plans, want) || err != nil {
+		t.Errorf("got %v, %v", plans, err)
+	}
+	o.members = 2
+	if _, err := o.plans(); err == nil {
+		t.Error("strict mode is accepted with a single standby")
+	}
+}

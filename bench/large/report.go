@@ -98,7 +98,7 @@ func report(out io.Writer, results []result) error {
 func printOutages(out io.Writer, results []result) {
 	fmt.Fprint(out, "\n| event | replication | rate | tanist | Patroni | ratio | handed over |\n"+
 		"| --- | --- | --- | --- | --- | --- | --- |\n")
-	for _, m := range []mode{asynchronous, synchronous} {
+	for _, m := range modes {
 		for _, e := range events {
 			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
 			if len(ours) == 0 {
@@ -118,7 +118,7 @@ func printOutages(out io.Writer, results []result) {
 func printPlanned(out io.Writer, results []result) {
 	fmt.Fprint(out, "\n| event | replication | system | prepared for | pages at the stop | to replay | "+
 		"hot pages cached | PostgreSQL's share |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n")
-	for _, m := range []mode{asynchronous, synchronous} {
+	for _, m := range modes {
 		for _, e := range []event{switchover, stop} {
 			for _, who := range []system{tanist, patroni} {
 				s := seriesOf(results, m, e, who)
@@ -141,7 +141,7 @@ func printRejoins(out io.Writer, results []result) {
 	results = series(results).handedOver()
 	fmt.Fprint(out, "\n| the former primary streams again after | replication | tanist | Patroni |\n"+
 		"| --- | --- | --- | --- |\n")
-	for _, m := range []mode{asynchronous, synchronous} {
+	for _, m := range modes {
 		for _, e := range []event{switchover, crash, crashLong} {
 			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
 			if len(ours) > 0 {
@@ -158,7 +158,7 @@ func printVariants(out io.Writer, results []result) {
 	}
 	fmt.Fprint(out, "\n| event | replication | system | outage | handed over | streams again after |\n"+
 		"| --- | --- | --- | --- | --- | --- |\n")
-	for _, m := range []mode{asynchronous, synchronous} {
+	for _, m := range modes {
 		for _, e := range events {
 			for _, who := range []system{tanist, earlier, cascaded, baseline} {
 				if s := seriesOf(results, m, e, who); len(s) > 0 {
