@@ -65,6 +65,9 @@ func planSites(add addCells) {
 		}
 	}
 	add(loseSite(seoul, control, false), control, eventually, on, inQuorum)
+	link := loseSite(tokyo, hasStandbys, false)
+	link.name, link.fault = tokyo+"-link", (*scenario).cutLinkToPrimary
+	add(link, hasStandbys, eventually, on, inQuorum)
 }
 
 // siteLoss is what a cell learns before it loses the site.
@@ -112,17 +115,28 @@ func (s *scenario) partitionSite() fault.Fault {
 	return fault.On(fault.LinksCut(fault.BothWays, outside...), inside...)
 }
 
+// cutLinkToPrimary separates the site only from the primary's. The third site still reaches both,
+// so etcd keeps its leader, and the members in the primary's site are left without one.
+func (s *scenario) cutLinkToPrimary() fault.Fault {
+	inside, outside := s.split()
+	isInThirdSite := func(n *testcluster.Node) bool { return s.siteOf(n) != s.siteOf(s.primary) }
+	return fault.On(fault.LinksCut(fault.BothWays, slices.DeleteFunc(outside, isInThirdSite)...), inside...)
+}
+
 func (s *scenario) cutPowerOfSite() fault.Fault {
 	inside, _ := s.split()
 	return fault.On(fault.PowerCut, inside...)
 }
 
-// prepare measures the commit latency for five seconds, and asks doctor.
+// prepare places etcd's leader, measures the commit latency for five seconds, and asks doctor.
 func (l *siteLoss) prepare(s *scenario, ctx context.Context) (err error) {
 	if s.siteOf(s.primary) != s.cell.sites[0] {
 		return fmt.Errorf("the primary is %s, which is not in %s", s.primary.Name, s.cell.sites[0])
 	}
 	if err := awaitReport(ctx, "the synchronous standbys", s.checkStandbys); err != nil {
+		return err
+	}
+	if err := s.placeEtcdLeader(ctx); err != nil {
 		return err
 	}
 	from := len(s.ledger.All())
@@ -135,7 +149,10 @@ func (l *siteLoss) prepare(s *scenario, ctx context.Context) (err error) {
 	}
 	s.note("commits took %d ms (p99 %d ms)",
 		stats.Quantile(took, 0.5).Milliseconds(), stats.Quantile(took, 0.99).Milliseconds())
-	if l.prediction, err = s.predict(ctx); err != nil || s.cell.target != changing {
+	if l.prediction, err = s.predict(ctx); err != nil {
+		return err
+	}
+	if err := s.noteEtcdLeader(ctx); err != nil || s.cell.target != changing {
 		return err
 	}
 	return l.beginChange(s, ctx)
@@ -229,6 +246,8 @@ func (l *siteLoss) endure(s *scenario, ctx context.Context) error {
 	case p.LosesCommits != isControl, p.DCS != operate.CheckPassed, p.CommitsWait, isControl != (len(p.Leaders) == 0),
 		!isControl && s.cell.target != changing && !slices.Contains(p.Leaders, survivor.Name):
 		return fmt.Errorf("doctor has predicted %+v", p)
+	case s.cell.target == hasStandbys:
+		return s.checkNotDemoted()
 	}
 	return nil
 }
