@@ -266,13 +266,18 @@ const preface = `# The rules
 
 <!-- Written by go test ./ha -run RulesDocument -update, from the comments of the rules. Change them there. -->
 
-A node decides by evaluating these rules in order, with what it knows and the time. The first rule that matches says
-what to begin, or what to wait for. After each action or event, the node starts again from the top. Nothing else
-decides. A section that does not concern the node's situation is skipped as a whole.
+Each agent decides what to do by going through the rules on this page from top to bottom. The first rule that applies
+to the current state starts an action, or makes the agent wait. After each action or event, the agent starts again from
+the top. All of its decisions come from these rules. A section that does not concern the node's situation is skipped.
 
-The id of the deciding rule is in the log line, in the metric ` + "`tanist_rule_total`" + `, and in
-` + "`tanistctl explain`" + `, which also lists why each earlier rule passed. Quote it in bug reports: ids do not
-change. W is the longest ttl that a leader may be relying on.
+The agent's log, the metric ` + "`tanist_rule_total` and `tanistctl explain`" + ` show the ID of the rule that made
+a decision, and ` + "`explain --all`" + ` also lists why each earlier rule did not apply. Quote the ID in a bug
+report, because IDs stay the same in all releases.
+
+The descriptions use a few terms from the [glossary](glossary.md). The *fence* is whatever stops the primary when its
+leader lease expires, normally the guard process. *W* is the ttl, or the previous ttl if that was longer and a leader
+may still rely on it. A reference such as "safety 3.2" names a numbered statement of
+[the safety argument](../internals/safety.md).
 
 `
 
@@ -285,9 +290,9 @@ func (s *source) document(t *testing.T) string {
 		first := string(section.Rules[0].ID)
 		fmt.Fprintf(&b, "## %s\n\nThese rules %s\n", section.Name, lower(s.sections[first]))
 		if ok, why := section.Applies(time.Time{}, &ha.View{}); !ok {
-			fmt.Fprintf(&b, "They are skipped when %s.\n", why)
+			fmt.Fprintf(&b, "This section is skipped when %s.\n", why)
 		}
-		b.WriteString("\n| rule | | may begin |\n| --- | --- | --- |\n")
+		b.WriteString("\n| rule | what it does | actions that it may start |\n| --- | --- | --- |\n")
 		for _, r := range section.Rules {
 			f := s.funcs[s.check[string(r.ID)]]
 			if f == nil || f.Doc.Text() == "" {

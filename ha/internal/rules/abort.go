@@ -9,9 +9,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// abortRules give up a major upgrade before its commit (safety 22.2). They only record the reason,
-// which the member key then tells the others. upgrade.working cancels the work, and upgrade.revert
-// returns to the old version.
+// abortRules abort a major upgrade that the leader has not yet committed in the DCS (safety 22.2).
+// They only record the reason, and the other members then read it from this member's key. Two later
+// rules do the rest: upgrade.working cancels the running work, and upgrade.revert returns to the
+// old version.
 var abortRules = []Rule{
 	{"abort.member", evenPaused, abortMember},
 	{"abort.request", evenPaused, abortRequest},
@@ -34,7 +35,7 @@ func abort(format string, args ...any) Verdict {
 	return act("giving up the major upgrade: "+why, state.AbortUpgrade{Why: why}).asFailure()
 }
 
-// abortMember gives up when the key of any member says that it has.
+// abortMember gives up when any member reports in its member key that it has given up.
 func abortMember(_ time.Time, v *state.View) Verdict {
 	members := v.Store.Cluster.Members
 	for i := range members {
@@ -45,8 +46,8 @@ func abortMember(_ time.Time, v *state.View) Verdict {
 	return pass("no member has given up the upgrade")
 }
 
-// abortRequest gives up when the request is withdrawn or void, or when a change of leader is
-// requested.
+// abortRequest gives up when the request for the upgrade is withdrawn or no longer valid, or when a
+// change of leader is requested.
 func abortRequest(_ time.Time, v *state.View) Verdict {
 	switch c, r := &v.Store.Cluster, v.ActiveUpgrade(); {
 	case r == nil:
@@ -74,7 +75,8 @@ func abortUnchecked(_ time.Time, v *state.View) Verdict {
 	return pass("this agent has checked the upgrade")
 }
 
-// abortTask gives up when the stop, pg_upgrade or a standby's linking has failed.
+// abortTask gives up when stopping the server, running pg_upgrade, or building a standby's new data
+// directory has failed.
 func abortTask(_ time.Time, v *state.View) Verdict {
 	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskUpgrade} {
 		if l := v.LastResult(kind); l != nil && l.Fault != nil && l.At.After(v.Internal.Upgrade.Since) {
@@ -96,8 +98,9 @@ func abortOperator(_ time.Time, v *state.View) Verdict {
 	return pass("nothing else is asked of this member")
 }
 
-// abortServer gives up when the server is not where the upgrade needs it: it is down without the
-// leader's shutdown checkpoint, has left WAL unarchived, or runs again after its stop.
+// abortServer gives up when the server is down without having received the leader's shutdown
+// checkpoint, has left WAL unarchived, or was started again after it had been stopped for the
+// upgrade.
 func abortServer(now time.Time, v *state.View) Verdict {
 	u, me := &v.Internal.Upgrade, v.Self.Name
 	isStopping := v.Task != nil && v.Task.Why == state.WhyUpgrade ||
@@ -139,7 +142,7 @@ func abortDCS(now time.Time, v *state.View) Verdict {
 }
 
 // abortTimeout gives up when the leader's server has been down for the request's timeout. A standby
-// whose new directory is complete leaves that to the leader.
+// whose new data directory is complete leaves that decision to the leader.
 func abortTimeout(now time.Time, v *state.View) Verdict {
 	if end := upgradeDeadline(v); !end.IsZero() && !awaitsCommit(v) && !v.Before(now, end) {
 		return abort("it has taken longer than its timeout of %v", v.ActiveUpgrade().Timeout)

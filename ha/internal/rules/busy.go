@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// busyRules are the duties of a leader that cannot wait until a task, or the preparation of a
-// shutdown, has finished. The sections below do wait, and a task may take an hour.
+// busyRules do the leader's urgent work while a task, such as a start or a stop of the server, is
+// running, or while a shutdown is being prepared. The rules of the later sections wait until the
+// task has finished, which may take an hour.
 var busyRules = []Rule{
 	{"busy.sync", unlessPaused, inParallel(state.LaneStore, busySync)},
 	{"busy.look", unlessPaused, inParallel(state.LaneObserve, busyLook)},
@@ -41,7 +42,7 @@ func busySync(now time.Time, v *state.View) Verdict {
 	return syncKeep(now, v)
 }
 
-// busyLook does the work of sync.look during the same time.
+// busyLook does the work of sync.look during a planned stop, until the server is signalled.
 func busyLook(now time.Time, v *state.View) Verdict {
 	if !servesDuringStop(now, v) {
 		return pass("no planned stop is pending while clients are still served")

@@ -8,9 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// drainRules end the wait for routers to drain their transactions, which is the last step before a
-// planned stop of a primary. Safety does not depend on that wait: a demotion cancels it, and never
-// waits for routers itself.
+// drainRules decide how long a planned stop of the primary waits for routers, such as PgBouncer, to
+// finish their open transactions. That wait only spares clients an error. If the primary has to be
+// demoted to prevent split brain, the wait is cancelled.
 var drainRules = []Rule{
 	{"drain.done", evenPaused, drainDone},
 	{"drain.late", evenPaused, reportsFailure(drainLate)},

@@ -13,9 +13,9 @@ var expiryRules = []Rule{
 }
 
 // pulseExpire deletes the leader key and the member key of a leader whose recorded lease has
-// expired. Consul would keep them for as long again. The DCS refuses that if the leader has renewed
-// its lease meanwhile. The keys are left to expire if the leader runs Patroni or an older release,
-// has no guard, or may be running in failsafe mode (safety 3.14).
+// expired. Otherwise Consul would keep them for the duration of another lease. The DCS refuses the
+// deletion if the leader has renewed its lease meanwhile. The keys are left to expire if the leader
+// runs Patroni or an older release, has no guard, or may be running in failsafe mode (safety 3.14).
 func pulseExpire(now time.Time, v *state.View) Verdict {
 	l, c := v.OtherLeader(), &v.Store.Cluster
 	switch {

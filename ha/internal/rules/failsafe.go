@@ -10,8 +10,9 @@ import (
 // every member of /failsafe accepts it. Its rules are in several sections: pulse (requests and
 // replies), leader, failsafe (below) and vacant (keeping promises).
 
-// failsafeRules apply to a leader whose key expired while the DCS was unreachable, and that all
-// members have accepted in failsafe mode: they have promised not to start an election.
+// failsafeRules apply to a leader that keeps running in failsafe mode. Its leader key has expired
+// while the DCS was unreachable, but all other members have promised not to start an election. The
+// rules acquire the leader key again when the DCS is back.
 var failsafeRules = []Rule{
 	{"failsafe.over", unlessPaused, failsafeOver},
 	{"failsafe.read", unlessPaused, failsafeRead},

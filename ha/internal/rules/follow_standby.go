@@ -72,8 +72,8 @@ const unopenedFollowTimeout = 30 * time.Second
 
 // followUnopened gives the right upstream to a standby that accepts no connections until it
 // receives more WAL, and gets it past a hanging restore_command. A reload keeps the sessions that a
-// catalog lock does not block. Nothing shows whether the standby streams, so it is restarted once
-// if it has not reached the leader's timeline 30 s later.
+// catalog lock does not block. The agent cannot tell whether such a standby streams, so it is
+// restarted once if it has not reached the leader's timeline 30 s later.
 func followUnopened(now time.Time, v *state.View) Verdict {
 	f, u, l := v.Local.Obs.Unopened, v.Upstream(), v.Rejoin.Lineage
 	follow, start := v.LastResult(postgres.TaskFollow), v.LastResult(postgres.TaskStart)

@@ -7,9 +7,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foundRules bootstrap a new cluster while we hold /initialize. The server rejects ordinary client
-// connections until the leader key is ours and the fence is armed, so that a node that froze for an
-// hour during its bootstrap cannot come back as a second primary (safety 5.3).
+// foundRules bootstrap a new cluster while this node holds the DCS key /initialize, which only one
+// node can hold. The server rejects ordinary client connections until this node also holds the
+// leader key and its guard is armed. Otherwise, a node that was frozen during its bootstrap could
+// come back as a second primary (safety 5.3).
 var foundRules = []Rule{
 	{"found.claim-lost", evenPaused, foundClaimLost},
 	{"found.bootstrap", evenPaused, foundBootstrap},

@@ -203,9 +203,10 @@ func vacantPromised(now time.Time, v *state.View) writers {
 }
 
 // vacantNotInFailsafe waits for every member of /failsafe to report that it is not a primary, if
-// this node is not listed there: a leader that is cut off from the DCS does not ask for its
-// promise. A manual failover is refused meanwhile, unless it names each silent member with
-// --assume-stopped. That counts only while no member reports a leader in failsafe mode.
+// this node is not listed there. A leader in failsafe mode asks only the listed members to stay out
+// of elections, so this node would not know about that leader. A manual failover is refused
+// meanwhile, unless it names each member that does not answer with --assume-stopped. That option is
+// honored only while no member reports a leader in failsafe mode.
 func vacantNotInFailsafe(now time.Time, v *state.View) writers {
 	all := failsafeVoters(v)
 	if !isUnlisted(all, v.Self.Name) {
@@ -240,16 +241,18 @@ func vacantFailsafeStart(now time.Time, v *state.View) writers {
 			"be that leader"}
 }
 
-// vacantLeaseAlive waits for W, or for a denial, while another member's key shows a running
-// primary: the leader key may have been deleted, and that member may not know it yet (safety 3.1).
+// vacantLeaseAlive waits while another member's key shows a running primary, because the leader key
+// may have been deleted without that member knowing it yet. The wait ends after W, or when that
+// member reports that it does not accept writes (safety 3.1).
 func vacantLeaseAlive(now time.Time, v *state.View) writers {
 	return writers{members: otherPrimaries(v), since: v.Vacancy.Since, until: v.Vacancy.Since.Add(v.LongestTTL(now)),
 		why: "the leader key is gone, but {member} may still be writable"}
 }
 
-// vacantEndedEarly waits for a leader that has not released its key, until it denies that it
-// writes, or its last recorded renewal has expired. Consul may invalidate the session of a
-// partitioned leader early. A session that expires normally outlasts that renewal (safety 3.9).
+// vacantEndedEarly waits for a leader that has not released its key, until that leader reports that
+// it does not accept writes, or its last recorded renewal has expired. This is needed because
+// Consul may invalidate the session of a partitioned leader early. If the session has expired
+// normally, that renewal has already expired too (safety 3.9).
 func vacantEndedEarly(now time.Time, v *state.View) writers {
 	r := v.Store.Cluster.Renewal
 	if r.Leader == "" || r.Leader == v.Self.Name {
@@ -261,9 +264,10 @@ func vacantEndedEarly(now time.Time, v *state.View) writers {
 }
 
 // vacantStoreChanged waits for W after the DCS was wiped, restored or replaced: it shows no leader,
-// although the leader is still running. Denials of all members end the wait early, unless this node
-// may have missed a leader. The former leader itself waits without a time limit for the members
-// that it knew, because they may be electing another one in the old DCS (safety 2.7).
+// although the leader is still running. The wait ends early if all members report that they do not
+// accept writes, unless there may have been a leader that this node does not know. The former
+// leader itself waits without a time limit for the members that it knew, because they may be
+// electing another one in the old DCS (safety 2.7).
 func vacantStoreChanged(now time.Time, v *state.View) writers {
 	c := &v.Changed
 	w := writers{members: unknownLeader, since: c.Since, until: c.Since.Add(v.LongestTTL(now))}
@@ -287,9 +291,9 @@ func vacantStoreChanged(now time.Time, v *state.View) writers {
 	return w
 }
 
-// vacantPauseLost waits for the leader of maintenance mode, if the DCS was restored during that
-// mode. That leader has no guard, so only its denial or a manual failover ends the wait (safety
-// 9.4).
+// vacantPauseLost waits for the member that was the leader in maintenance mode, if the DCS was
+// restored during that mode. That leader has no guard, so the wait ends only when it reports that
+// it does not accept writes, or with a manual failover (safety 9.4).
 func vacantPauseLost(_ time.Time, v *state.View) writers {
 	last := v.Pause.Internal.Lost.Leader
 	if last == "" {
@@ -337,8 +341,8 @@ func vacantUnproven(now time.Time, v *state.View) writers {
 	return w
 }
 
-// vacantResumed waits for W after maintenance mode has ended, or for the last leader's denial: that
-// leader has no guard until it learns that the mode has ended.
+// vacantResumed waits for W after maintenance mode has ended, or until the last leader reports that
+// it does not accept writes: that leader has no guard until it learns that the mode has ended.
 func vacantResumed(now time.Time, v *state.View) writers {
 	if v.Pause.Ended.IsZero() {
 		return writers{}

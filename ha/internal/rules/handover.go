@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// handoverRules complete a planned stop: the key is released as soon as the server has finished
-// writing WAL and a standby has all of it, with no pause in between (safety section 7).
+// handoverRules complete a planned change of leader, such as a switchover. The leader releases the
+// leader key as soon as its server has written its last WAL and a standby has received all of that
+// WAL (safety section 7).
 var handoverRules = []Rule{
 	{"handover.stop-failed", evenPaused, reportsFailure(handoverStopFailed)},
 	{"handover.released", evenPaused, handoverReleased},
@@ -92,10 +93,10 @@ func betterSuccessorTimeout(v *state.View) time.Duration {
 	return higherPriorityReplyTimeout
 }
 
-// handoverRelease releases the leader key to a standby that has all of our WAL. That is the first
-// such standby, unless one with a higher failover_priority, a warmed cache or less WAL to replay
-// catches up a moment later. A member outside /sync gets the key only if no member in /sync has all
-// WAL within handover_timeout.
+// handoverRelease releases the leader key to a standby that has all of our WAL. It chooses the
+// first such standby, unless one with a higher failover_priority, a warmed cache or less WAL to
+// replay catches up a moment later. A member outside /sync gets the key only if no member in /sync
+// has all WAL within handover_timeout.
 func handoverRelease(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {

@@ -245,9 +245,9 @@ func crashHandOver(now time.Time, v *state.View, since time.Time, why string) Ve
 
 // leaderLongRecovery hands over instead of running a crash recovery of 64 MB of WAL or more, if
 // nothing is lost that way: a standby must have every byte of our WAL, and our replication slots
-// (safety section 8). It looks for one once, for 2 s after the last server process has exited. If
-// all are missing WAL, one of them gets handover_timeout to fetch it from this agent. The handover
-// rules do the rest.
+// (safety section 8). The rule looks for such a standby only once, for 2 s after the last server
+// process has exited. If all standbys are missing WAL, one of them gets handover_timeout to fetch
+// that WAL from this agent. The handover rules do the rest.
 func leaderLongRecovery(now time.Time, v *state.View) Verdict {
 	if why := whyRecoversInPlace(now, v); why != "" {
 		return pass(why)

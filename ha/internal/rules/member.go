@@ -6,9 +6,10 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// memberRules leave the server of one paused member to its operator, while the rest of the cluster
-// works as usual. The member is tagged nofailover, noloadbalance and nosync. Of the sections order,
-// empty, vacant and follow, only the rules for maintenance mode apply to it.
+// memberRules apply to a member that was paused with tanistctl pause --member. Its agent leaves the
+// server to the operator, while the rest of the cluster works as usual. The member counts as tagged
+// nofailover, noloadbalance and nosync. In the sections order, empty, vacant and follow, it uses
+// only those rules that also apply in maintenance mode.
 var memberRules = []Rule{
 	{"member.config", unlessPaused, memberConfig},
 	{"member.down", unlessPaused, memberDown},

@@ -15,8 +15,8 @@ var oldSenderRules = []Rule{
 }
 
 // pulseOldSender terminates a WAL sender that holds the slot of a standby which reports that it has
-// no replication connection, as after a power cut. The sender would notice that only at the next
-// TCP retransmission, and the standby cannot stream until then. While commits are waiting,
+// no replication connection, as after a power cut. The sender would notice the loss only at the
+// next TCP retransmission, and the standby cannot stream until then. While commits are waiting,
 // sync.old-sender does this.
 func pulseOldSender(now time.Time, v *state.View) Verdict {
 	switch {

@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
-// pauseRules disarm whatever would stop the server or reset the machine when the cluster enters
-// maintenance mode. They also end that mode at its scheduled end time.
+// pauseRules disarm the guard and the watchdog when the cluster enters maintenance mode, so that
+// neither stops the server or resets the machine. They also end maintenance mode at its scheduled
+// end time.
 var pauseRules = []Rule{
 	{"pause.old-fence", evenPaused, unlessWorking(pauseOldFence)},
 	{"pause.fence", evenPaused, unlessWorking(pauseFence)},

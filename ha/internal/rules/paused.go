@@ -78,8 +78,8 @@ func pausedDown(now time.Time, v *state.View) Verdict {
 	return wait("the server is down, and stays down: restart this member to start it")
 }
 
-// pausedSecond leaves a second primary running: it was promoted by hand. Health checks send no
-// clients to it.
+// pausedSecond leaves a second primary running in maintenance mode, because an operator has
+// promoted it by hand. Health checks send no clients to it.
 func pausedSecond(now time.Time, v *state.View) Verdict {
 	l := v.OtherLeader()
 	if !v.MayWrite() || l == nil || l.Name == v.Self.Name {

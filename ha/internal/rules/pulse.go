@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pulseRules keep the node's information, leases and member key up to date. Their actions run in
-// parallel with those of later rules.
+// pulseRules do the node's periodic work: they check the server, read the DCS, renew the leader
+// lease, and update the member key and the replication slots. Their actions run in parallel with
+// those of later rules.
 var pulseRules = []Rule{
 	{"pulse.configure", evenPaused, inParallel(state.LaneConfigure, pulseConfigure)},
 	{"pulse.observe", evenPaused, inParallel(state.LaneObserve, pulseObserve)},
@@ -214,7 +215,8 @@ const (
 	positionReadLoops = 30
 )
 
-// pulseLoad reads the DCS when something has changed: at once if a decision depends on it.
+// pulseLoad reads the DCS when something in it has changed. The read is not delayed if a decision
+// depends on the change.
 func pulseLoad(now time.Time, v *state.View) Verdict {
 	s, drift := &v.Store, time.Duration(positionReadLoops)
 	if v.CountsOnStandbys() {
@@ -257,8 +259,8 @@ func pulseOlderConfig(now time.Time, v *state.View) Verdict {
 	return act(why+", and the leader is using it", state.LoadCluster{})
 }
 
-// pulsePublish writes our member key: at once when a field that affects the decisions of others has
-// changed, positions once per loop.
+// pulsePublish writes our member key. A change that affects the decisions of other members is
+// written at once, and WAL positions are written once per loop.
 func pulsePublish(now time.Time, v *state.View) Verdict {
 	s := &v.Store
 	if v.Session.ID == "" || !v.Local.Known || isAboutToReleaseKey(v) { // the release writes the member key, too

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// remoteRules say what the holder of a standby cluster's leader key does besides following the
-// remote primary, which the follow rules handle.
+// remoteRules apply to the leader of a standby cluster. They cover all of its duties except
+// streaming from the remote primary, which the rules of the section follow handle.
 var remoteRules = []Rule{
 	{"remote.doubt", evenPaused, remoteDoubt},
 	{"remote.system-id", evenPaused, remoteSystemID},

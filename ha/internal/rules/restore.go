@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// restoreRules let the leader switch the cluster to the data that tanistctl restore has prepared
-// (safety 21). Each member then switches its own data directory, and an election follows.
+// restoreRules let the leader switch the cluster to the restored backup that tanistctl restore has
+// prepared (safety 21). Each member then replaces its own data directory, and the members elect a
+// new leader.
 var restoreRules = []Rule{
 	{"restore.stop", unlessPaused, restoreStop},
 	{"restore.commit", unlessPaused, restoreCommit},

@@ -8,9 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a
-// standby that has all WAL (the handover rules do that), and the member key shows the state
-// stopped.
+// shutdownRules shut the agent down cleanly. They stop the server, and publish the state stopped in
+// the member key. If this node is the leader, the handover rules pass the leader key to a standby
+// that has all WAL.
 var shutdownRules = []Rule{
 	{"shutdown.leave", evenPaused, shutdownLeave},
 	{"shutdown.cancel", unlessPaused, shutdownCancel},

@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// startRules make a node wait until it knows enough to act, and indefinitely where acting would be
-// wrong.
+// startRules make a node wait until it has checked its server, its data directory and the DCS. They
+// also keep it out of the cluster if joining would do harm, for example because its data directory
+// belongs to another cluster.
 var startRules = []Rule{
 	{"start.unobserved", evenPaused, startUnobserved},
 	{"start.volume-missing", unlessPaused, reportsFailure(startVolumeMissing)},

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that
-// /sync says which (docs/internals/safety.md).
+// syncRules ensure that a commit has reached the synchronous standbys before it is acknowledged,
+// and that the DCS key /sync lists those standbys (docs/internals/safety.md).
 var syncRules = []Rule{
 	{"sync.promote", unlessPaused, inParallel(state.LaneStore, syncPromote)},
 	{"sync.old-sender", unlessPaused, inParallel(state.LanePostgres, syncOldSender)},

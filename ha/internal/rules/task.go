@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// taskRules apply while work on the server is in progress.
+// taskRules apply while a task, such as a start, a clone or a rewind, is running on the server.
 var taskRules = []Rule{
 	{"task.pointless", unlessPaused, taskPointless},
 	{"task.old-leader", unlessPaused, taskOldLeader},

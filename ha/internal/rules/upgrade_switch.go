@@ -10,9 +10,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// upgradeRules carry out tanistctl upgrade and its rollback (safety 22). The leader stops and runs
-// pg_upgrade, the standbys link their own files, and the leader records the result in the DCS. Each
-// member then switches its data directory, and vacant.upgraded starts the new version.
+// upgradeRules carry out tanistctl upgrade and its rollback (safety 22). The leader stops its
+// server and runs pg_upgrade. Each standby builds a new data directory from hard links to its own
+// table files, and the leader records the result in the DCS. Each member then switches to its new
+// data directory, and the rule vacant.upgraded starts the new version.
 var upgradeRules = []Rule{
 	{"upgrade.refuse", evenPaused, upgradeRefuse},
 	{"upgrade.working", evenPaused, upgradeWorking},
@@ -74,8 +75,8 @@ func upgradeDeadline(v *state.View) time.Time {
 }
 
 // upgradeRevert deletes the new data directory of an upgrade that was given up or rolled back, and
-// makes the old one usable again. A leader that has sent the commit first finds out what became of
-// it.
+// makes the old one usable again. A leader that has already sent the commit to the DCS first checks
+// whether the commit has taken effect.
 func upgradeRevert(now time.Time, v *state.View) Verdict {
 	s, u, c := v.Local.Obs.Upgrade, &v.Internal.Upgrade, &v.Store.Cluster
 	switch {
@@ -115,8 +116,9 @@ func mayCommitArrive(v *state.View) bool {
 	return u.MayCommit && r != nil && r.Upgrade.ID == u.ID && l != nil && l.Meta.Created == r.Leader
 }
 
-// upgradeKeep keeps one standby stopped on its data from before a major upgrade, as the way back,
-// until tanistctl upgrade --finish. It is not eligible for promotion, and has no replication slot.
+// upgradeKeep keeps one standby stopped on its data from before a major upgrade, so that a rollback
+// is possible until tanistctl upgrade --finish. It is not eligible for promotion, and has no
+// replication slot.
 func upgradeKeep(now time.Time, v *state.View) Verdict {
 	if !v.KeepsFormerData() {
 		return pass("this member keeps no data from before a major upgrade")
@@ -167,8 +169,9 @@ func wayOutOfUpgrade(u *dcs.Upgrade) string {
 }
 
 // upgradeSwitch renames the data directory of the other version to DATADIR.old-ID, and puts the new
-// one in its place. A member without one is then cloned. The others wait until the member that
-// the DCS names has run as the primary, so that their data stay a way back. Nothing is deleted.
+// one in its place. A member without one is then cloned. The others wait until the member that the
+// DCS names has run as the primary, so that their old data can still be used for a rollback.
+// Nothing is deleted.
 func upgradeSwitch(now time.Time, v *state.View) Verdict {
 	if !v.MustSwitchVersion() {
 		return pass("the data directory has the cluster's major version")

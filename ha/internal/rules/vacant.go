@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// vacantRules say what a node with data does while nobody holds the leader key (safety section 3).
+// vacantRules are the election. They say what a node with a data directory does while nobody holds
+// the leader key (safety section 3).
 var vacantRules = []Rule{
 	{"vacant.failover-expired", unlessPaused, inParallel(state.LaneStore, reportsFailure(vacantFailoverExpired))},
 	{"vacant.restored", unlessPaused, vacantRestored},
@@ -57,9 +58,10 @@ func vacantRestored(now time.Time, v *state.View) Verdict {
 const handedOverGrace = 5 * time.Second
 
 // vacantHandedOver gives another member time to acquire the leader key that this node has just
-// released. The wait ends after a second if no member is about to: none is eligible, or they are
-// waiting for this node. As they may wait only for W, it lasts half of that at most, unless a
-// crashed primary has made way for its synchronous standby.
+// released. The wait ends after a second if no member is about to take over, because none is
+// eligible or they are waiting for this node. The other members may wait for this node only for W,
+// so this wait lasts half of W at most, unless a crashed primary has handed over to its synchronous
+// standby.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	const why = "this node has released the leader key: waiting for the new leader"
 	end := v.Vacancy.Since.Add(min(handedOverGrace, v.LongestTTL(now)/2))

@@ -207,11 +207,11 @@ func leaderWhoseWALIsHere(v *state.View) (name string, headStart time.Duration) 
 	return "", 0
 }
 
-// vacantPriority lets a member with as much WAL go first if it is fitter, for example because
-// only this node lacks the locale of a database, or else if only that member is in the last
-// leader's site, or else if it has a higher failover_priority. This does not apply if an operator
-// named this node as the candidate. That member gets twice W, or 5 s at most if it is cut off from
-// the DCS.
+// vacantPriority lets a better candidate with the same amount of WAL go first. The first criterion
+// is health: for example, a member that is missing the locale of a database comes last. The second
+// is being in the last leader's site, and the third is a higher failover_priority. This does not
+// apply if an operator named this node as the candidate. The better candidate gets twice W to take
+// over, or 5 s at most if it is cut off from the DCS.
 func vacantPriority(now time.Time, v *state.View) Verdict {
 	r := assessRace(now, v, v.Vacancy.Since)
 	switch {

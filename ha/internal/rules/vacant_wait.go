@@ -23,7 +23,8 @@ var waitingRules = []Rule{
 	{"vacant.left-behind", unlessPaused, vacantLeftBehind},
 }
 
-// vacantSession renews the session first if less than half of it is left.
+// vacantSession renews this node's DCS session before an election, if less than half of its time is
+// left.
 func vacantSession(now time.Time, v *state.View) Verdict {
 	if !sessionTooOld(now, v) {
 		return pass("the session was renewed recently")
@@ -96,10 +97,11 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 }
 
 // vacantStoppedFirst applies to asynchronous clusters with an embedded DCS, after this node was
-// shut down cleanly while the primary was running. If that took the quorum away, the primary
-// accepted more writes and could not publish its position, so the lag of this node is unknown. The
-// node waits without a time limit until the last primary reports a position within
-// maximum_lag_on_failover, or until an operator names this node in a failover (safety 3.11).
+// shut down cleanly while the primary was running. If the embedded etcd lost its quorum through
+// that shutdown, the primary accepted more writes and could not publish its position, so the lag of
+// this node is unknown. The node waits without a time limit until the last primary reports a
+// position within maximum_lag_on_failover, or until an operator names this node in a failover
+// (safety 3.11).
 func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 	last := lastLeaderName(v)
 	switch {

@@ -8,10 +8,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// watchdogRules manage the watchdog, which resets the machine if this agent and its fence are
-// frozen together (safety section 6). It is armed before the server can accept writes, kept alive
-// only by confirmed renewals of the leader key, and stopped when the server can no longer accept
-// writes.
+// watchdogRules manage the watchdog, which resets the machine if this agent and its guard are both
+// frozen (safety section 6). The agent arms the watchdog before the server can accept writes. It
+// keeps the watchdog alive only when the DCS has confirmed a renewal of the leader key, and stops
+// it when the server can no longer accept writes.
 var watchdogRules = []Rule{
 	{"watchdog.check", unlessPaused, inParallel(state.LaneWatchdog, watchdogCheck)},
 	{"watchdog.refused", unlessPaused, reportsFailure(watchdogRefused)},

@@ -8,10 +8,11 @@ import (
 )
 
 // wipedRules apply to a leader whose DCS was wiped, restored from a backup, or replaced by another
-// one at the same address (safety 2.7). A missing leader key there does not mean that another
-// member took it. The leader continues until its leader lease expires. It re-creates the key only
-// when all previously known members have appeared in the same DCS: a leader in each of two live DCS
-// clusters would be split brain.
+// one at the same address (safety 2.7). If the leader key is missing from such a DCS, that does not
+// mean that another member has taken over, so the leader continues until its leader lease expires.
+// It creates the leader key again only when all members that it knew have registered in the same
+// DCS. Otherwise some members might still use the old DCS and elect a leader there, which would be
+// split brain.
 var wipedRules = []Rule{
 	{"wiped.over", evenPaused, wipedOver},
 	{"wiped.foreign", evenPaused, reportsFailure(wipedForeign)},

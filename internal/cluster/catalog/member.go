@@ -11,11 +11,12 @@ var memberEntries = []Entry{{
 	Remedy:  "tanistctl resume --member NAME",
 }, {
 	Kind: "name-shared", Severity: critical,
-	Meaning: "Two agents write the same member key. The finding ends ten minutes after the other agent's last write.",
-	Remedy:  "stop one of the two, or give it another name",
+	Meaning: "Two agents use the same member name, and both write its member key in the DCS. The finding ends ten " +
+		"minutes after the other agent's last write.",
+	Remedy: "stop one of the two, or give it another name",
 }, {
 	Kind: "locked-out", Severity: warning, Patient: true,
-	Meaning: "The server rejects new connections from its agent.",
+	Meaning: "PostgreSQL rejects new connections from its own agent.",
 	Remedy:  "correct pg_hba.conf or the password, or terminate sessions, before you restart the agent",
 	Message: "the server of NAME rejects its agent's connections: ",
 	Follows: []Link{{SameMember, []string{"connections-full"}}},
@@ -36,8 +37,8 @@ var memberEntries = []Entry{{
 	Follows: []Link{{SameMember, []string{"log-gone", "restore-hangs"}}},
 }, {
 	Kind: "closed-after-crash", Severity: critical, Obstacle: Closed,
-	Meaning: "A primary in synchronous mode rejects client connections after a crash, because no synchronous " +
-		"standby has caught up.",
+	Meaning: "In synchronous mode, a primary that has crashed rejects client connections until a synchronous standby " +
+		"has all of its WAL. No standby has caught up yet.",
 	Remedy: "start or reinitialize a standby, or fail over to a synchronous one",
 }, {
 	Kind: "data-unusable", Severity: critical, Patient: true,
@@ -50,8 +51,8 @@ var memberEntries = []Entry{{
 	Message: "cloning NAME: ",
 }, {
 	Kind: "copy-starting", Severity: info, Patient: true, QuotesStep: true,
-	Meaning: "A standby that was cloned or rewound is slow to reach consistency. That is normal if it has much WAL " +
-		"to replay, and never ends if some of that WAL has been removed.",
+	Meaning: "A standby that was cloned or rewound is slow to reach a consistent state. That is normal if it has " +
+		"much WAL to replay. If some of that WAL has been removed, the standby will never become consistent.",
 	Remedy: "wait, unless PostgreSQL's log reports missing WAL",
 }, {
 	Kind: "copy-failed", Severity: warning, Patient: true,
@@ -60,9 +61,10 @@ var memberEntries = []Entry{{
 	Message: "cloning NAME: ",
 }, {
 	Kind: "wal-not-archived", Severity: warning, Patient: true,
-	Meaning: "WAL of a former primary is missing from the archive. If the files are lost, the gap is permanent, " +
-		"and point-in-time recovery (PITR) cannot cross it. The agent cannot detect a new base backup, so the " +
-		"severity drops to info after a week, and the finding ends when the agent is restarted.",
+	Meaning: "Some WAL files of a former primary are missing from the archive. If these files are lost, the gap is " +
+		"permanent, and point-in-time recovery (PITR) cannot cross it. The finding does not end when you take a new " +
+		"base backup, because the agent cannot detect that. Its severity drops to info after a week, and it ends " +
+		"when the agent is restarted.",
 	Remedy: "if the files are waiting in a directory, fix archiving and keep that machine; otherwise take a new " +
 		"base backup",
 	Message: "WAL of NAME was not archived: ",
@@ -73,15 +75,16 @@ var memberEntries = []Entry{{
 	Message: "a restart is pending",
 }, {
 	Kind: "unfenced", Severity: warning, RestatedAs: "unfenced",
-	Meaning: "No guard stops the server if its agent dies or hangs.",
-	Remedy:  "run the agent without --unfenced",
+	Meaning: "The member runs without a guard, so nothing stops its primary if the agent dies or hangs. That can " +
+		"cause split brain.",
+	Remedy: "run the agent without --unfenced",
 	Message: "NAME is unfenced: if its agent dies or hangs, its server stays writable after another one is " +
 		"promoted",
 }, {
 	Kind: "guard-may-be-late", Severity: warning, Shared: true,
-	Meaning: "The ttl is below 20, and the guard has no real-time priority. On an overloaded machine the guard may " +
-		"stop the server only after another member was promoted, which is split brain. With a ttl of 5 or more, " +
-		"the severity is info.",
+	Meaning: "`ttl` is below 20, and the guard has no real-time priority. On an overloaded machine, the guard may " +
+		"stop the primary only after another member was promoted, which is split brain. The severity is only info if " +
+		"`ttl` is 5 or more.",
 	Remedy: "allow the priority with LimitRTPRIO=1 in the unit, or --ulimit rtprio=1 for a container, and " +
 		"restart the agent; or raise ttl",
 }, {
@@ -92,17 +95,19 @@ var memberEntries = []Entry{{
 	Message: "NAME must have a watchdog and cannot arm it: it is not eligible for promotion",
 }, {
 	Kind: "watchdog-limited", Severity: info,
-	Meaning: "The watchdog's timeout differs from the requested one, the watchdog cannot be stopped, or it is not " +
-		"used because its timeout would be too short.",
+	Meaning: "The watchdog does not work as configured. Its timeout differs from the requested one, it cannot be " +
+		"stopped, or the agent does not use it because its timeout would be too short.",
 	Remedy: "check the watchdog's driver, ttl and watchdog.safety_margin",
 }, {
 	Kind: "no-address", Severity: warning,
-	Meaning: "A member does not publish the address of its server or of its REST API.",
-	Remedy:  "set ConnURL and APIURL of the node",
+	Meaning: "A member does not publish the address of its PostgreSQL server or of its REST API in the DCS, so the " +
+		"other members cannot reach it.",
+	Remedy: "set ConnURL and APIURL of the node",
 }, {
 	Kind: "clock-jumped", Severity: info, Patient: true,
-	Meaning: "The machine's wall clock has jumped within the last hour. No decision depends on it.",
-	Remedy:  "if nobody has set the clock, look for a paused virtual machine",
+	Meaning: "The machine's wall clock has jumped within the last hour. The leader lease and elections do not depend " +
+		"on the wall clock.",
+	Remedy: "if nobody has set the clock, look for a paused virtual machine",
 }, {
 	Kind: "unhealthy", Severity: warning,
 	Meaning: "A member that runs a release before 0.3.0 reports a problem with its server or its disks.",
@@ -122,10 +127,11 @@ var memberEntries = []Entry{{
 	Remedy:  "tanistctl explain NAME shows all of them",
 }, {
 	Kind: "data-replaced", Severity: info,
-	Meaning: "The member is in /sync, but its data directory has since been cloned, restored or rolled back. It " +
-		"does not count in an election, and is not eligible for promotion, until it has caught up with a leader. " +
-		"If a primary was started by hand on such a data directory, the member never catches up, whether or not it " +
-		"is in /sync.",
+	Meaning: "The member is listed in `/sync` as a synchronous standby, but its data directory has since been " +
+		"cloned, restored or rolled back, so it may be missing commits that it has confirmed. Until it has caught up " +
+		"with a leader, it does not count in an election, and is not eligible for promotion. If somebody has started " +
+		"a primary by hand on such a data directory, the member never catches up and must be reinitialized, whether " +
+		"or not it is listed in `/sync`.",
 	Remedy: "wait for it to catch up, or reinitialize it; if no member has the newer data, tanistctl failover " +
 		"--candidate NAME promotes it and accepts the loss",
 }, {
@@ -145,12 +151,13 @@ var memberEntries = []Entry{{
 	Remedy: "fix the cause, and run tanistctl upgrade again",
 }, {
 	Kind: "upgrade-kept", Severity: info,
-	Meaning: "The member stays stopped on its data from before a major upgrade, as the way back. Until it is cloned, " +
-		"the cluster has one standby less.",
+	Meaning: "After a major upgrade, one standby stays stopped on its old data, so that the upgrade can be rolled " +
+		"back. Until that member is cloned, the cluster has one standby fewer.",
 	Remedy: "run tanistctl upgrade --finish when you are sure that you will not roll back",
 }, {
 	Kind: "upgrade-unfinished", Severity: warning,
-	Meaning: "In maintenance mode, pg_upgrade was started on the member's data directory, and the cluster has not " +
-		"adopted the result. If that member was the last leader, tanistctl resume is refused.",
+	Meaning: "Somebody has started `pg_upgrade` on the member's data directory in maintenance mode, and has not " +
+		"completed the upgrade with `tanistctl adopt-upgrade`. If that member was the last leader, `tanistctl " +
+		"resume` is refused.",
 	Remedy: "finish with tanistctl adopt-upgrade, or roll back as docs/reference/major-upgrade-by-hand.md describes",
 }}

@@ -24,7 +24,7 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "disk-hangs", Severity: critical, Obstacle: Disk,
 	Meaning: "A write to a disk of the server hangs.",
-	Remedy:  "check the storage and the path to it",
+	Remedy:  "check the storage, and the host's connection to it",
 }, {
 	Kind: "start-fails", Severity: warning, Patient: true, QuotesStep: true,
 	Meaning: "The last start of a member's server has failed.",
@@ -34,8 +34,9 @@ var serverEntries = []Entry{{
 	}}},
 }, {
 	Kind: "volume-missing", Severity: critical, Obstacle: Disk,
-	Meaning: "A tablespace or pg_wal is missing, or a tablespace was replaced under the running server.",
-	Remedy:  "mount the volume; if it is lost or was replaced, reinitialize the member",
+	Meaning: "The directory of a tablespace or of `pg_wal` is missing, for example because its volume is not " +
+		"mounted. Or a tablespace's directory was replaced while the server was running.",
+	Remedy: "mount the volume; if it is lost or was replaced, reinitialize the member",
 }, {
 	Kind: "server-hangs", Severity: critical, Obstacle: NoSessions,
 	Meaning: "The postmaster does not respond to new connections.",
@@ -55,14 +56,15 @@ var serverEntries = []Entry{{
 	Remedy:  "fix the cause, such as a full disk; if new connections still fail, restart the server",
 }, {
 	Kind: "locale-missing", Severity: critical, RestatedAs: "collations-differ",
-	Meaning: "A member lacks the locale of a database, and rejects all connections to that database. It is the last " +
-		"choice for promotion and as a synchronous standby, but is still promoted if it has the most WAL.",
+	Meaning: "The locale of a database is not installed on a member's host, so PostgreSQL rejects all connections to " +
+		"that database there. The member is the last choice for promotion and as a synchronous standby, but is still " +
+		"promoted if it has the most WAL.",
 	Remedy: "install the locale on NAME, and restart its PostgreSQL",
 }, {
 	Kind: "reloads-ignored", Severity: warning, RestatedAs: "start-would-fail",
-	Meaning: "A standby ignores reloads because of an error in its configuration files. It could not follow a new " +
-		"primary, or be promoted in synchronous mode. " +
-		"It is the last choice for promotion and as a synchronous standby.",
+	Meaning: "PostgreSQL on a standby ignores reloads, because one of its configuration files has an error. " +
+		"Following a new primary needs a reload, and so does a promotion in synchronous mode. The member is " +
+		"therefore the last choice for promotion and as a synchronous standby.",
 	Remedy: "correct that file on NAME",
 }, {
 	Kind: "pre-promote-missing", Severity: warning, RestatedAs: "program-missing",
@@ -77,9 +79,10 @@ var serverEntries = []Entry{{
 		"if the host of the primary is at fault, run tanistctl switchover",
 }, {
 	Kind: "leftover-files", Severity: warning,
-	Meaning: "A primary has crashed while it created or rewrote a table, and PostgreSQL has left a file that no WAL " +
-		"describes. While that member is a standby, the file's rows can appear in a new table. After an OID " +
-		"wraparound, the file may instead belong to a table, so never delete it. The member can still be promoted.",
+	Meaning: "A primary has crashed while it created or rewrote a table, and PostgreSQL has left behind a data file " +
+		"that no WAL record describes. While that member is a standby, a new table can get the same file number, and " +
+		"the old rows then appear in that table. Never delete the file: after an OID wraparound, it may belong to a " +
+		"table that is in use. The finding does not prevent a promotion of the member.",
 	Remedy: "run tanistctl reinit --from-leader for NAME, after a switchover if it is the primary; if it is a " +
 		"standby, do not promote it before that",
 }, {
@@ -101,12 +104,14 @@ var serverEntries = []Entry{{
 	Message: "WAL replay was paused manually on NAME",
 }, {
 	Kind: "log-gone", Severity: warning,
-	Meaning: "A standby needs WAL that its upstream no longer has.",
+	Meaning: "A standby cannot stream, because the server that it replicates from has already removed the WAL that " +
+		"the standby needs next.",
 	Remedy: "provide the WAL through restore_command, or clone the member again with tanistctl reinit; for a " +
 		"standby leader, clone the source again as docs/standby-cluster.md describes",
 }, {
 	Kind: "slot-lost", Severity: warning,
-	Meaning: "A replication slot has lost WAL that its consumer needs.",
+	Meaning: "PostgreSQL has removed WAL that the consumer of a replication slot still needs, so the slot cannot be " +
+		"used any more.",
 	Remedy:  "drop the slot, and let its consumer start over",
 	Follows: []Link{{NamesMember, []string{"log-gone", "member-gone"}}},
 }, {
@@ -118,24 +123,27 @@ var serverEntries = []Entry{{
 	}}},
 }, {
 	Kind: "catalog-lock", Severity: warning, Patient: true,
-	Meaning: "Commits wait for a standby, a maintenance command such as VACUUM FULL waits too, and some login or " +
-		"query is blocked. If that command has locked a system catalog, no standby can connect. The agent " +
-		"terminates it only when its own login or query has had no answer for 10 s.",
+	Meaning: "Commits are waiting for a synchronous standby, including the commit of a maintenance command such as " +
+		"VACUUM FULL, and some connection attempt or query is blocked. If that command has locked a system catalog, " +
+		"no standby can connect, so the wait never ends. The agent terminates the command only when its own " +
+		"connection attempt or query has been blocked for 10 s.",
 	Remedy: "start a standby; if it cannot connect, send SIGTERM to that process, which makes the rows of its " +
 		"transaction visible although no standby has them",
 }, {
 	Kind: "archive-forked", Severity: critical, OfArchive: true,
-	Meaning: "A standby leader cannot follow its archive's newest timeline.",
-	Remedy:  "rebuild the standby cluster from a backup of that timeline",
+	Meaning: "The leader of a standby cluster has diverged from the newest timeline in its WAL archive, so it " +
+		"receives no more changes.",
+	Remedy: "rebuild the standby cluster from a backup of that timeline",
 }, {
 	Kind: "archive-backlog", Severity: warning, OfArchive: true,
-	Meaning: "WAL that a former primary has set aside for archiving is not archived yet.",
-	Remedy:  "fix archive_command; the agent keeps trying",
+	Meaning: "A former primary had WAL files that were not archived yet, and has saved them in a separate directory. " +
+		"Its agent has not been able to archive them so far.",
+	Remedy: "fix archive_command; the agent keeps trying",
 }, {
 	Kind: "archive-gap", Severity: warning, OfArchive: true,
-	Meaning: "The archive may have a gap since a promotion, so point-in-time recovery (PITR) from an older backup " +
-		"may stop early without an error. The agent cannot detect a new base backup: the finding ends after a " +
-		"week, or when the agent is restarted.",
+	Meaning: "Some WAL from around a promotion may be missing from the archive. Point-in-time recovery (PITR) from " +
+		"an older backup may then stop early without an error. The finding does not end when you take a new base " +
+		"backup, because the agent cannot detect that. It ends after a week, or when the agent is restarted.",
 	Remedy: "take a new base backup",
 }, {
 	Kind: "restore-fails", Severity: warning, OfArchive: true,
@@ -148,9 +156,10 @@ var serverEntries = []Entry{{
 	Remedy: "fix the archive, and give restore_command a timeout",
 }, {
 	Kind: "standby-unopened", Severity: warning, Patient: true,
-	Meaning: "A standby accepts no connections until a transaction has ended: one that locks a system catalog, " +
-		"or had more than 64 subtransactions when the standby started. After a crash, the lock lasts until all " +
-		"older prepared transactions have ended. The standby can still take over when the leader is lost.",
+	Meaning: "A standby accepts no connections until a transaction on the primary has ended. That transaction either " +
+		"locks a system catalog, or had more than 64 subtransactions when the standby started. If the primary has " +
+		"crashed during such a lock, the standby keeps the lock until all older prepared transactions have ended. " +
+		"The standby can still take over when the leader is lost.",
 	Remedy: "on the primary, end the oldest transactions (pg_stat_activity, pg_prepared_xacts), then run CHECKPOINT",
 }, {
 	Kind: "out-of-files", Severity: critical,

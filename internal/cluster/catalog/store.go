@@ -3,7 +3,7 @@ package catalog
 var storeEntries = []Entry{{
 	Kind: "store-at-risk", Severity: critical, RestatedAs: "store-at-risk", OfStore: true,
 	Meaning: "The embedded etcd would lose its majority if the leader's host failed, so no new leader could be " +
-		"elected. With fewer than three members, that is always so.",
+		"elected. This always applies to an etcd with fewer than three members.",
 	Remedy: "start the agents and witnesses that are down, or add a third member; if they are running, check the " +
 		"network and the firewall for etcd's ports; tanistctl etcd members lists them",
 	Follows: []Link{{NamesMember, []string{"member-gone"}}},
@@ -21,13 +21,14 @@ var storeEntries = []Entry{{
 		"their etcd data, run tanistctl etcd recover on one",
 }, {
 	Kind: "store-address-stale", Severity: warning,
-	Meaning: "A member or witness has started with another peer address than the embedded etcd has for it. " +
-		"Moving another host may cost the majority.",
+	Meaning: "A member or witness has started with a peer address that differs from the one registered in the " +
+		"embedded etcd. It does not vote until its address is updated, so etcd may lose its majority if you move " +
+		"another host first.",
 	Remedy: "run tanistctl etcd update-address on NAME; if that host is a clone, stop its agent",
 }, {
 	Kind: "store-election-slow", Severity: warning,
-	Meaning: "An etcd leader election in the embedded etcd may take longer than the primary's leader lease lasts, " +
-		"so losing a standby's host may stop the primary.",
+	Meaning: "When the embedded etcd loses its own leader, electing a new one may take longer than the primary's " +
+		"leader lease lasts. The primary would then be stopped, even if only a standby's host was lost.",
 	Remedy: "raise ttl, or lower embedetcd.election_timeout and heartbeat_interval on all members and restart " +
 		"them",
 }}
