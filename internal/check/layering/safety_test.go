@@ -3,6 +3,7 @@ package layering
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -60,36 +61,25 @@ func TestIndexOfTheSafetyArgument(t *testing.T) {
 
 // The pages of the safety argument cite each other by a bare number in parentheses, as in "(3.6)".
 func TestCitationsWithinTheSafetyArgument(t *testing.T) {
-	pageOf, cited := numberedStatements(t), 0
-	eachFile(t, func(name string) {
-		if !strings.HasPrefix(name, "docs/internals/safety") {
-			return
-		}
-		for _, m := range bareCitation.FindAllStringSubmatch(readFile(t, name), -1) {
-			for _, n := range claimNumber.FindAllString(m[1], -1) {
-				cited++
-				if pageOf[n] == "" {
-					t.Errorf("%s cites %s, which no page in docs/internals/safety has", name, n)
-				}
-			}
-		}
-	})
-	if cited < 50 {
-		t.Errorf("only %d citations are seen: is the pattern still right?", cited)
-	}
+	checkCitations(t, bareCitation, func(name string) bool { return strings.HasPrefix(name, "docs/internals/safety") })
 }
 
 // Every citation of the safety argument in code, a rule or a page must name a numbered statement.
 func TestCitationsOfTheSafetyArgument(t *testing.T) {
-	pageOf := numberedStatements(t)
-	cited := 0
+	checkCitations(t, citation, func(name string) bool {
+		return slices.Contains([]string{".go", ".md", ".txt", ".txtar"}, path.Ext(name))
+	})
+}
+
+// checkCitations looks up each number that the pattern's first group finds in the chosen files.
+func checkCitations(t *testing.T, pattern *regexp.Regexp, isChosen func(name string) bool) {
+	t.Helper()
+	pageOf, cited := numberedStatements(t), 0
 	eachFile(t, func(name string) {
-		switch path.Ext(name) {
-		case ".go", ".md", ".txt", ".txtar":
-		default:
+		if !isChosen(name) {
 			return
 		}
-		for _, m := range citation.FindAllStringSubmatch(lineBreak.ReplaceAllString(readFile(t, name), " "), -1) {
+		for _, m := range pattern.FindAllStringSubmatch(lineBreak.ReplaceAllString(readFile(t, name), " "), -1) {
 			for _, n := range claimNumber.FindAllString(m[1], -1) {
 				cited++
 				if pageOf[n] == "" {
