@@ -17,6 +17,7 @@ var clientTests = []test{
 	{name: "client/major-upgrade", run: testUpgrade},
 	{name: "client/upgrade-request", run: testUpgradeRequest},
 	{name: "client/restore", run: testRestore},
+	{name: "client/unused-reservation", run: testUnusedReservation},
 	{name: "client/hints", run: testClientHints},
 }
 
