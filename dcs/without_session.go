@@ -12,8 +12,8 @@ import (
 func reportKeysWithoutSession(c *Cluster, prefix string) {
 	if l := c.Leader; l != nil && l.Meta.Session == "" {
 		c.addProblems(prefix+keyLeader, []string{fmt.Sprintf(
-			"it has no session, so it never expires and nobody else can lead; "+
-				"if %s is not the primary, tanistctl failover --candidate NAME replaces it", quote(l.Name))})
+			"it has no session, so it never expires and no other member can become the leader; if %s is not the "+
+				"primary, tanistctl failover --candidate NAME replaces it", quote(l.Name))})
 	}
 	for _, m := range c.Members {
 		if m.Meta.Session == "" {

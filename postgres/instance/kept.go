@@ -23,7 +23,7 @@ var keptBySwitches = map[staging.KeptKind]inspection.Kept{
 	},
 	staging.KeptFormer: {
 		What:   "the data from before a restore or its rollback",
-		Remedy: "when you need no way back, run tanistctl restore --finish",
+		Remedy: "when you no longer need a rollback, run tanistctl restore --finish",
 	},
 	staging.KeptUpgrade: {
 		What: "the work files of a major upgrade",
@@ -32,7 +32,7 @@ var keptBySwitches = map[staging.KeptKind]inspection.Kept{
 	},
 	staging.KeptOldVersion: {
 		What:   "the data of another major version",
-		Remedy: "when you need no way back, run tanistctl upgrade --finish",
+		Remedy: "when you no longer need a rollback, run tanistctl upgrade --finish",
 	},
 }
 

@@ -41,7 +41,8 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 		return backup.Window{}, err
 	}
 	if backups = slices.DeleteFunc(backups, func(b Backup) bool { return !r.descendsFrom(b) }); len(backups) == 0 {
-		return backup.Window{}, i.explain(fmt.Errorf("the archive leads from no backup to timeline %d", q.Timeline))
+		return backup.Window{}, i.explain(fmt.Errorf(
+			"no backup can be recovered to timeline %d with the WAL in the archive", q.Timeline))
 	}
 	end = max(end, r.startOf(backups[len(backups)-1].Archive.Stop)+r.size)
 	first := r.startOf(backups[0].Archive.Start)

@@ -47,7 +47,7 @@ func claimsOf(own *datadir.Dir, dataDir string) ([]claim, error) {
 		// Without the link, nothing would know of that sibling any more.
 		beside, _ := os.ReadDir(filepath.Dir(l.Path))
 		if len(beside) == 0 && strings.HasSuffix(l.Path, suffixOf(own, dataDir)) {
-			err = fmt.Errorf("%s cannot be found (hint: is its volume mounted? If it is gone for good, delete the "+
+			err = fmt.Errorf("%s cannot be found (hint: is its volume mounted? If it is permanently gone, delete the "+
 				"link %s)", l, filepath.Join(dataDir, l.Link))
 		}
 	}

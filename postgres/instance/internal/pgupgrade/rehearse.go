@@ -98,7 +98,7 @@ func (c *check) checkLocks() bool {
 	n := slices.IndexFunc(c.databases, func(db database) bool { return db.Tables > c.facts.Locks })
 	if n >= 0 {
 		c.refuse("raise max_locks_per_transaction, and restart the members",
-			"pg_dump must lock the %d tables of the database %s, and the server has room for %d locks",
+			"pg_dump must lock the %d tables of the database %s, and the server's lock table holds only %d locks",
 			c.databases[n].Tables, c.databases[n].Name, c.facts.Locks)
 	}
 	return n < 0

@@ -216,7 +216,8 @@ func (k *Supervisor) cancelExclusiveBackup() {
 	case err != nil:
 		k.Log.Warn("could not check for an exclusive backup that the server has left unfinished", "error", err)
 	case cancelled:
-		k.Log.Warn("the server has exited during an exclusive backup, which is now void", "file", "backup_label.old")
+		k.Log.Warn("the server has exited during an exclusive backup, so that backup is invalid",
+			"file", "backup_label.old")
 	}
 }
 

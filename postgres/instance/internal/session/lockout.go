@@ -73,7 +73,7 @@ func lockoutHint(err error, user string) string {
 		return "postgresql.authentication.superuser does not have the password of the role " + user +
 			", that password has expired, or there is no such role"
 	case admitted:
-		return "pg_hba.conf admits the role " + user + ": does it exist, and may it log in?"
+		return "pg_hba.conf allows the role " + user + ": does it exist, and may it log in?"
 	case certificate:
 		return "the server's certificate does not pass sslmode and sslrootcert of postgresql.authentication.superuser"
 	}
