@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -69,6 +70,7 @@ func TestRouteHAProxy(t *testing.T) {
 			if hasTLS {
 				c.checkReaders(h)
 			} else {
+				c.checkStalledCopySurvives(h)
 				c.checkSessionEndsOnlyWithItsHost(h)
 			}
 		})
@@ -171,17 +173,40 @@ func (c *cluster) serverOf(ctx context.Context, conn *pgx.Conn) (address string)
 	return address
 }
 
-// checkSessionEndsOnlyWithItsHost keeps a session through a reexec and a reload. No health check
-// covers it after that.
+// checkStalledCopySurvives lets the server read nothing for 20 s while the network buffers are
+// full. TCP_USER_TIMEOUT would take that for a lost host.
+func (c *cluster) checkStalledCopySurvives(h *testcluster.HAProxy) {
+	c.t.Helper()
+	c.query(c.awaitHealthy(), `CREATE TABLE loaded (line text);
+		CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(20); RETURN NULL; END';
+		CREATE TRIGGER stall BEFORE INSERT ON loaded EXECUTE FUNCTION stall()`)
+	ctx, cancel := c.ctx()
+	defer cancel()
+	conn, err := c.connectToPrimary(ctx, h, func() {})
+	c.must(err)
+	defer conn.Close(ctx)
+	rows := strings.NewReader(strings.Repeat(strings.Repeat("x", 1000)+"\n", 30_000))
+	_, err = conn.PgConn().CopyFrom(ctx, rows, "COPY loaded FROM STDIN")
+	c.must(err)
+}
+
+// checkSessionEndsOnlyWithItsHost keeps a session through a reload, and one through a reexec. No
+// health check covers the former, so only the latter must end with its host.
 func (c *cluster) checkSessionEndsOnlyWithItsHost(h *testcluster.HAProxy) {
 	c.t.Helper()
 	leader := c.awaitHealthy()
-	conn, err := c.connectToPrimary(c.t.Context(), h, func() {})
-	c.must(err)
-	defer conn.Close(c.t.Context())
+	connect := func() *pgx.Conn {
+		conn, err := c.connectToPrimary(c.t.Context(), h, func() {})
+		c.must(err)
+		c.t.Cleanup(func() { _ = conn.PgConn().Conn().Close() })
+		return conn
+	}
+	older := connect()
+	c.mustDo(h.Reload)
+	conn := connect()
 	c.must(leader.Install(c.Programs))
 	c.reexec(1)
-	c.mustDo(h.Reload)
+	c.mustDo(older.Ping)
 	c.mustDo(conn.Ping)
 	ctx, cancel := c.ctx()
 	defer cancel()

@@ -31,7 +31,7 @@ func TestOwnCertificateThroughAllSteps(t *testing.T) {
 	leader := c.awaitHealthy()
 	c.awaitSynchronousStandby(leader)
 	c.query(leader, "create role app superuser login password 'app'")
-	proxy := c.startPrintedHAProxy(haproxy.Plain, "fall 40", "fall 100") // as the guide advises
+	proxy := c.startPrintedHAProxy(haproxy.Plain)
 	conninfo := c.proxyConninfo(proxy, c.Address, c.Authority.CA()) + " user=app password=app"
 	cfg, err := pgconn.ParseConfig(conninfo)
 	c.must(err)

@@ -3,6 +3,7 @@ package haproxy
 
 import (
 	"cmp"
+	"crypto/sha256"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -49,9 +50,16 @@ var Default = Options{Bind: "*", Port: 5000}
 // template is the file, in which each line with <name> is repeated for every member.
 //
 // New connections must leave a primary at its first failed check, while its sessions must survive
-// many. HAProxy tells these apart only for a check that returns 404. So the listener "primary"
-// checks HAProxy itself, which derives 200, 404 or 503 from its checks of the agents. Its "fall"
-// must also outlast the 2 s for which a reload that cannot bind a port pauses all listeners.
+// even the absence of its agent. No single check of a member can say both, so the listeners' checks
+// combine several, which they read from HAProxy's statistics socket. A listener would be easier to
+// ask, but accepts nothing once the clients have reached maxconn.
+//
+// A failed check leaves a server UP until "fall" is reached. So a former primary first passes one
+// check as NOLB (IS_STILL_UP), and only then begins to fail. "fall" must also outlast the 2 s for
+// which a reload that cannot bind a port pauses all sockets.
+//
+// The patterns use only the status of a check, because HAProxy clears its HTTP code and its text
+// while the next one runs. They must also work with the regular expressions of the C library.
 //
 // There is no section "resolvers": it ignores /etc/hosts and search domains, and takes a server
 // down whose name only they know.
@@ -89,7 +97,7 @@ func Config(members []dcs.RosterEntry, o Options) (string, error) {
 	}
 	fallback := o.fallbacks(servers)
 	var b strings.Builder
-	for line := range strings.Lines(o.fillTemplate(mount)) {
+	for line := range strings.Lines(o.fillTemplate(mount, o.statsHost(servers))) {
 		if !strings.Contains(line, "<name>") {
 			b.WriteString(line)
 			continue
@@ -104,7 +112,7 @@ func Config(members []dcs.RosterEntry, o Options) (string, error) {
 }
 
 // fillTemplate fills in all that is the same for each member.
-func (o Options) fillTemplate(mount string) string {
+func (o Options) fillTemplate(mount, statsHost string) string {
 	targets, tls, inter := serveTargets, "", "400ms"
 	if o.Checks != Plain { // the handshake takes a second round trip
 		targets, tls, inter = withoutSNI+serveTargets, " ssl verify required ca-file "+CAFile, "800ms"
@@ -115,12 +123,17 @@ func (o Options) fillTemplate(mount string) string {
 	at := func(host string, offset int) string { return net.JoinHostPort(host, fmt.Sprint(o.Port+offset)) }
 	return strings.NewReplacer(
 		"<bind-primary>", at(o.Bind, 0), "<bind-replicas>", at(o.Bind, 1), "<bind-targets>", at(o.Bind, 2),
-		"<self>", at(cmp.Or(loopbackOf[o.Bind], o.Bind), 2), "<mount>", mount, "<tls>", tls, "<inter>", inter,
+		"<self>", at(statsHost, 2), "<mount>", mount, "<tls>", tls, "<inter>", inter,
 	).Replace(strings.Replace(template, "<targets>\n", targets, 1))
 }
 
-// loopbackOf says where HAProxy reaches itself if it listens on all addresses.
-var loopbackOf = map[string]string{"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
+// statsHost returns the loopback address of the statistics socket, which thus needs no fourth port.
+// It differs between files: two processes can bind one address without an error, and each would
+// then read the other's checks.
+func (o Options) statsHost(servers []server) string {
+	sum := sha256.Sum256(fmt.Append(nil, o.Bind, servers))
+	return fmt.Sprintf("127.%d.%d.%d", 1+sum[0]%254, sum[1], sum[2])
+}
 
 // fallbacks returns, by host name, the server option with the address from Resolve.
 func (o Options) fallbacks(servers []server) map[string]string {

@@ -3,12 +3,14 @@ package haproxy
 import (
 	"bufio"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -21,25 +23,54 @@ import (
 
 const patience = time.Minute
 
-// fakeMember is an agent and a database in one HTTP server. GET / returns its name.
+// fakeMember is an agent and a database. The database speaks HTTP, and answers with its name.
 type fakeMember struct {
 	name      string
 	isPrimary atomic.Bool
-	hangs     atomic.Bool  // it answers no health check
-	refusals  atomic.Int32 // so many checks of /primary fail next
+	hangs     atomic.Bool  // the agent answers no health check
+	isDown    atomic.Bool  // the agent closes each connection
+	lags      atomic.Bool  // the standby is too far behind for readers
+	checks    atomic.Int32 // how often /primary was asked
+	queries   atomic.Int32 // how many requests the database has answered
+
+	agent, database *httptest.Server
 }
 
-func (m *fakeMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch path := r.URL.Path; {
-	case path == "/":
-		fmt.Fprint(w, m.name)
+func (m *fakeMember) serveAgent(w http.ResponseWriter, r *http.Request) {
+	path := r.URL.Path
+	if path == "/primary" {
+		m.checks.Add(1)
+	}
+	switch {
+	case m.isDown.Load():
+		panic(http.ErrAbortHandler)
 	case m.hangs.Load():
 		<-r.Context().Done()
-	case path == "/primary" && (m.refusals.Add(-1) >= 0 || !m.isPrimary.Load()),
-		path == "/replica" && m.isPrimary.Load():
+	case path == "/primary" && !m.isPrimary.Load(), path == "/replica" && (m.isPrimary.Load() || m.lags.Load()):
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 }
+
+func (m *fakeMember) startDatabase(t *testing.T) {
+	m.database = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		m.queries.Add(1)
+		fmt.Fprint(w, m.name)
+	}))
+	t.Cleanup(m.database.Close)
+}
+
+// awaitChecks returns when HAProxy has asked the agent n more times. It asks 20 times a second.
+func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
+	t.Helper()
+	goal := m.checks.Load() + n
+	await(t, "HAProxy checks "+m.name, func() bool { return m.checks.Load() >= goal })
+}
+
+// longerThanFall is a number of checks that outlasts the 4 s after which sessions are closed.
+const longerThanFall = 110
+
+// maxconn is the limit of each HAProxy here.
+const maxconn = 20
 
 // startProxy returns the three ports of a real HAProxy, which may not listen yet.
 func startProxy(t *testing.T, checks Checks, members ...*fakeMember) []int {
@@ -47,10 +78,15 @@ func startProxy(t *testing.T, checks Checks, members ...*fakeMember) []int {
 	// This name resolves nowhere, as if the proxy booted before its name server. A label of that
 	// length causes no query.
 	host := strings.Repeat("x", 64)
+	address := func(s *httptest.Server) string {
+		return strings.Replace(s.Listener.Addr().String(), "127.0.0.1", host, 1)
+	}
 	edits := []string{"  user haproxy\n  group haproxy\n", ""}
 	var roster []dcs.RosterEntry
 	for _, m := range members {
-		s := httptest.NewUnstartedServer(m)
+		m.startDatabase(t)
+		s := httptest.NewUnstartedServer(http.HandlerFunc(m.serveAgent))
+		m.agent = s
 		if t.Cleanup(s.Close); checks == TLS {
 			s.StartTLS()
 			ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
@@ -58,19 +94,20 @@ func startProxy(t *testing.T, checks Checks, members ...*fakeMember) []int {
 		} else {
 			s.Start()
 		}
-		at := strings.Replace(s.Listener.Addr().String(), "127.0.0.1", host, 1)
-		roster = append(roster, member(m.name, at, "http://"+at))
+		roster = append(roster, member(m.name, address(m.database), "http://"+address(s)))
 	}
 	ports, err := freeport.Get(3)
 	must(t, err)
 	for i, port := range ports {
-		edits = append(edits, fmt.Sprintf(":%d\n", Default.Port+i), fmt.Sprintf(":%d\n", port))
+		for _, end := range []string{"\n", " level"} {
+			edits = append(edits, fmt.Sprint(":", Default.Port+i, end), fmt.Sprint(":", port, end))
+		}
 	}
 	loopback := func(string) netip.Addr { return netip.MustParseAddr("127.0.0.1") }
 	text, err := Config(roster, Options{"127.0.0.1", Default.Port, checks, loopback})
 	must(t, err)
 	file := write(t, []byte(strings.NewReplacer(edits...).Replace(text)))
-	cmd := exec.CommandContext(t.Context(), findHAProxy(t), "-db", "-f", file)
+	cmd := exec.CommandContext(t.Context(), findHAProxy(t), "-db", "-n", fmt.Sprint(maxconn), "-f", file)
 	cmd.Stderr = t.Output()
 	must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed
@@ -141,23 +178,90 @@ func TestFirstReaderReachesAStandby(t *testing.T) {
 	wantMember(t, connect(t, startProxy(t, Plain, primary, standby)[1]), standby)
 }
 
-func TestSessionsAndAFailover(t *testing.T) {
-	old, next := &fakeMember{name: "a"}, &fakeMember{name: "b"}
-	old.isPrimary.Store(true)
-	ports := startProxy(t, Plain, old, next)
-	session := connect(t, ports[0])
-	wantMember(t, session, old)
+func awaitClosed(t *testing.T, session net.Conn) {
+	t.Helper()
+	if _, err := session.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the session was not closed: %v", err)
+	}
+}
 
-	old.refusals.Store(10)
-	await(t, "the checks pass again", func() bool { return old.refusals.Load() < -10 })
-	wantMember(t, session, old)
+// startSessions returns a session on the primary, and one on the standby.
+func startSessions(t *testing.T) (primary, standby *fakeMember, writer, reader net.Conn) {
+	primary, standby = &fakeMember{name: "a"}, &fakeMember{name: "b"}
+	primary.isPrimary.Store(true)
+	ports := startProxy(t, Plain, primary, standby)
+	writer, reader = connect(t, ports[0]), connect(t, ports[1])
+	wantMember(t, writer, primary)
+	wantMember(t, reader, standby)
+	return primary, standby, writer, reader
+}
 
-	old.isPrimary.Store(false)
-	await(t, "the session is closed", func() bool { return get(session, "/") != "200 a" })
-	waiting := connect(t, ports[0])
-	next.refusals.Store(10)
+// PostgreSQL keeps running while its agent restarts.
+func TestSessionsOutliveTheAgents(t *testing.T) {
+	primary, standby, writer, reader := startSessions(t)
+	primary.isDown.Store(true)
+	standby.isDown.Store(true)
+	primary.awaitChecks(t, 2*longerThanFall) // is_replica needs 4 s to notice
+	wantMember(t, writer, primary)
+	wantMember(t, reader, standby)
+}
+
+func TestSessionsOutliveFailedChecks(t *testing.T) {
+	primary, standby, writer, reader := startSessions(t)
+	primary.isPrimary.Store(false)
+	standby.lags.Store(true)
+	primary.awaitChecks(t, 2*longerThanFall)
+	wantMember(t, writer, primary)
+	wantMember(t, reader, standby)
+}
+
+func TestSessionsEndWithTheirHost(t *testing.T) {
+	primary, standby, writer, reader := startSessions(t)
+	for _, m := range []*fakeMember{primary, standby} {
+		m.agent.Close()
+		must(t, m.database.Listener.Close()) // its sessions stay open, as on a lost host
+	}
+	awaitClosed(t, writer)
+	awaitClosed(t, reader)
+}
+
+// A former primary on a hung disk can neither close its port nor end its sessions.
+func TestSessionsEndWithASuccessor(t *testing.T) {
+	old, next, writer, _ := startSessions(t)
 	next.isPrimary.Store(true)
-	wantMember(t, waiting, next)
+	old.isPrimary.Store(false)
+	old.awaitChecks(t, 10)
+	wantMember(t, connect(t, writer.RemoteAddr().(*net.TCPAddr).Port), next)
+	awaitClosed(t, writer)
+}
+
+// The checks must go on while the clients fill HAProxy. A client that has given up must neither
+// keep its place nor cost the new primary a backend.
+func TestCrowdReachesTheNextPrimary(t *testing.T) {
+	old, next := &fakeMember{name: "a"}, &fakeMember{name: "b"}
+	port := startProxy(t, Plain, old, next)[0]
+	var impatient []net.Conn
+	for range maxconn {
+		impatient = append(impatient, connect(t, port))
+		fmt.Fprint(impatient[len(impatient)-1], "GET / HTTP/1.0\r\n\r\n")
+	}
+	next.awaitChecks(t, 10)
+	for _, conn := range impatient {
+		must(t, conn.Close())
+	}
+	var crowd []net.Conn
+	for range maxconn + 5 {
+		crowd = append(crowd, connect(t, port))
+	}
+	next.awaitChecks(t, 10)
+	next.isPrimary.Store(true)
+	for _, conn := range crowd {
+		wantMember(t, conn, next)
+		must(t, conn.Close())
+	}
+	if got := int(next.queries.Load()); got != len(crowd) || old.queries.Load() != 0 {
+		t.Errorf("%d queries on the primary, want %d; %d on the standby", got, len(crowd), old.queries.Load())
+	}
 }
 
 // Since 3.3, HAProxy would look for the request's host name in the member's certificate.

@@ -29,6 +29,7 @@ var (
 	listenLine   = regexp.MustCompile(`^listen\s+(\S+)`)
 	bindLine     = regexp.MustCompile(`^(\s*bind\s+)\*:(\d+)(.*)$`)
 	serverLine   = regexp.MustCompile(`^(\s*server\s+\S+\s+)(\S+):(\d+)(\s.*?\bport\s+)(\d+)(.*)$`)
+	statsAddress = regexp.MustCompile(`((?:stats socket|connect addr) [\d.]+:)5002`) // in the file of tanistctl
 	caFileOption = regexp.MustCompile(`\bca-file\s+\S+`)
 )
 
@@ -118,8 +119,7 @@ func (h *HAProxy) adaptConfig(config string, keep func(string) bool) (string, er
 		}
 		out = append(out, line)
 	}
-	self := "connect addr " + hostPort(h.c.Address, h.Ports["targets"]) // the file of tanistctl checks itself
-	return strings.ReplaceAll(strings.Join(out, "\n")+"\n", "connect addr 127.0.0.1:5002", self), nil
+	return statsAddress.ReplaceAllString(strings.Join(out, "\n")+"\n", fmt.Sprint("${1}", h.Ports["targets"])), nil
 }
 
 func (h *HAProxy) recordReplacement(format string, args ...any) {
