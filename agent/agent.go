@@ -30,7 +30,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
+	"net/url"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -147,8 +150,26 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	}
 	serve := cfg.Server
 	serve.Handler = a.handler
-	a.server, err = rest.Listen(ctx, serve)
-	return err
+	if a.server, err = rest.Listen(ctx, serve); err != nil {
+		return err
+	}
+	if a.hooks != nil {
+		a.hooks.SetAPIURL(localURL(a.server.Addrs()[0], serve.TLS))
+	}
+	return nil
+}
+
+// localURL is where a program on this host reaches the REST API. The published URL may lead through
+// a proxy, or to an address that moves between hosts.
+func localURL(listening net.Addr, tls rest.TLS) string {
+	u := url.URL{Scheme: "http", Host: listening.String()}
+	if tcp, ok := listening.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
+		u.Host = "127.0.0.1:" + strconv.Itoa(tcp.Port) // Go's wildcard always includes IPv4
+	}
+	if tls.CertFile != "" {
+		u.Scheme = "https"
+	}
+	return u.String()
 }
 
 // wrapped applies the caller's wrapper, which may be nil.

@@ -34,7 +34,9 @@ func TestServiceAddress(t *testing.T) {
 		Config:       withServiceAddress,
 		Capabilities: []uintptr{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW},
 	})
-	for program, packaged := range map[string]string{"arping": "iputils-arping", "pg_isready": "postgresql-client"} {
+	for program, packaged := range map[string]string{
+		"arping": "iputils-arping", "curl": "curl", "pg_isready": "postgresql-client",
+	} {
 		if _, err := exec.LookPath(program); err != nil {
 			pgtest.Missing(t, program+" (hint: install "+packaged+")")
 		}
@@ -48,6 +50,9 @@ func TestServiceAddress(t *testing.T) {
 	if got := c.query(first, capabilities); got != "0000000000000000" {
 		t.Errorf("a backend has the capabilities %s", got)
 	}
+
+	c.must(first.RemoveAddress(testcluster.ServiceAddress)) // as systemd-networkd does
+	c.awaitServiceAddress(first, true)
 
 	slow, err := first.WriteFile("slow", "")
 	c.must(err)
