@@ -43,6 +43,20 @@ type EditConfigOptions struct {
 // Rules that reject all replication are refused before they are stored. Other rules that cannot be
 // tested are stored with a Warning, so that a lockout can be repaired.
 func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
+	return c.editConfig(ctx, configEdit{EditConfigOptions: o})
+}
+
+// configEdit is a change of the dynamic configuration, with what is needed to undo it.
+type configEdit struct {
+	EditConfigOptions
+	// base, if not nil, is a configuration with the same effect as the stored one, to which an undo
+	// returns. Without pg_hba in it, the servers would keep the rules that have failed.
+	base []byte
+	// revert, if not nil, takes this change out of a configuration that others have changed since.
+	revert func(now []byte) ([]byte, error)
+}
+
+func (c *Cluster) editConfig(ctx context.Context, o configEdit) error {
 	keys, err := c.load(ctx)
 	switch {
 	case err != nil:
@@ -68,7 +82,7 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 		return refuseFor(InvalidOptions, err).hinted("nothing was changed")
 	}
 	if !o.SkipLoginTest {
-		if err := checkReplicationRule(keys, next, report); err != nil {
+		if err := checkReplicationRule(o.based(keys), next, report); err != nil {
 			return err
 		}
 	}
@@ -80,11 +94,11 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 }
 
 // storeConfig writes a configuration that has passed the checks, and tests it on the members.
-func (c *Cluster) storeConfig(ctx context.Context, keys dcs.Cluster, next []byte, o EditConfigOptions) error {
+func (c *Cluster) storeConfig(ctx context.Context, keys dcs.Cluster, next []byte, o configEdit) error {
 	report := reporter(o.Progress)
 	var trial *loginTrial
 	if !o.SkipLoginTest {
-		trial = c.beginLoginTrial(ctx, keys, next, report)
+		trial = c.beginLoginTrial(ctx, keys, next, o)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -102,6 +116,15 @@ func (c *Cluster) storeConfig(ctx context.Context, keys dcs.Cluster, next []byte
 	c.awaitExtraNames(ctx, keys, next, report)
 	report.printf(Done, "", "Configuration changed")
 	return nil
+}
+
+// based returns keys with base as their configuration.
+func (o configEdit) based(keys dcs.Cluster) dcs.Cluster {
+	if o.base != nil {
+		config := *keys.Config
+		config.Raw, keys.Config = o.base, &config
+	}
+	return keys
 }
 
 func (o EditConfigOptions) apply(raw []byte) (next []byte, err error) {

@@ -19,16 +19,17 @@ type loginTrial struct {
 	logins *doctor.LoginTrial
 	old    dcs.Cluster
 	next   []byte
+	revert func(now []byte) ([]byte, error) // see configEdit
 	report reporter
 }
 
 // beginLoginTrial returns nil if next has the same access rules as the cluster.
-func (c *Cluster) beginLoginTrial(ctx context.Context, keys dcs.Cluster, next []byte, report reporter) *loginTrial {
+func (c *Cluster) beginLoginTrial(ctx context.Context, keys dcs.Cluster, next []byte, o configEdit) *loginTrial {
 	logins := doctor.BeginLoginTrial(ctx, c.get, keys, next)
 	if logins == nil {
 		return nil
 	}
-	return &loginTrial{Cluster: c, logins: logins, old: keys, next: next, report: report}
+	return &loginTrial{Cluster: c, logins: logins, old: o.based(keys), next: next, revert: o.revert, report: o.Progress}
 }
 
 // conclude undoes the change if it has broken a login, or if ctx ends before that is known.
@@ -63,20 +64,35 @@ func (t *loginTrial) conclude(ctx context.Context) error {
 			"and the superuser a local rule")
 }
 
-// undo stores the previous configuration, and waits until the members use it.
+var errConfigChangedMeanwhile = errors.New("somebody else has changed the dynamic configuration meanwhile")
+
+// undo takes the change out of the stored configuration, and waits until the members use the result.
 func (t *loginTrial) undo(ctx context.Context) error {
-	now, err := t.load(ctx)
-	if err != nil {
-		return err
+	return repeatOnConflict(func() error {
+		now, err := t.load(ctx)
+		if err != nil {
+			return err
+		}
+		previous, err := t.withoutChange(now.Config)
+		if err != nil {
+			return err
+		}
+		if err := t.writeConfig(ctx, now.Config.Version, previous); err != nil {
+			return err
+		}
+		t.awaitApplied(ctx, now, t.report)
+		return nil
+	})
+}
+
+func (t *loginTrial) withoutChange(now *dcs.Config) ([]byte, error) {
+	switch {
+	case now != nil && document.Same(now.Raw, t.next):
+		return t.old.Config.Raw, nil
+	case now != nil && t.revert != nil:
+		return t.revert(now.Raw)
 	}
-	if now.Config == nil || !document.Same(now.Config.Raw, t.next) {
-		return errors.New("somebody else has changed the dynamic configuration meanwhile")
-	}
-	if err := t.writeConfig(ctx, now.Config.Version, t.old.Config.Raw); err != nil {
-		return err
-	}
-	t.awaitApplied(ctx, now, t.report)
-	return nil
+	return nil, errConfigChangedMeanwhile
 }
 
 // reportLimits reports the members that the trial says nothing about, and what failed before it.

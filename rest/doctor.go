@@ -18,7 +18,7 @@ func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
 		writeErrorPage(w, http.StatusNotImplemented, "this node does not support these checks")
 	case !only.Valid():
 		writeErrorPage(w, http.StatusBadRequest,
-			"only is not one of replication, source, access, logins, names and archive")
+			"only is not one of replication, source, access, logins, names, hba and archive")
 	case file != "" && !doctor.IsArchivedFile(file):
 		writeErrorPage(w, http.StatusBadRequest, "file is not the name of a WAL file")
 	default:

@@ -51,6 +51,7 @@ func newRequestLimits(connections int, log *slog.Logger) *requestLimits {
 			doctor.Replication:  make(semaphore, maxDoctorRequests),
 			doctor.Logins:       make(semaphore, maxDoctorRequests),
 			doctor.Source:       make(semaphore, maxDoctorRequests),
+			doctor.RulesFile:    make(semaphore, maxDoctorRequests),
 			doctor.ArchiveProbe: make(semaphore, maxDoctorRequests),
 		},
 	}

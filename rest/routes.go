@@ -205,8 +205,8 @@ func routeTable() []route {
 			"Runs this member's checks for `tanistctl doctor`, within 5 s: `{\"checks\":[{\"name\":…, \"peer\":…, " +
 				"\"outcome\":…, \"findings\":…}, …], …}`. `?only=replication` tests only the member's replication " +
 				"connections, and `?only=access` only verifies the caller's credentials. `?only=source` compares " +
-				"the member's WAL position with that of `standby_cluster.host`. The selections `logins`, `names` " +
-				"and `archive` may change with each release.",
+				"the member's WAL position with that of `standby_cluster.host`. The selections `logins`, `names`, " +
+				"`hba` and `archive` may change with each release.",
 			(*Handler).getDoctor},
 		{"GET", "route", open,
 			"A stream of JSON lines for [routers](applications.md#writing-a-router), sent immediately, at each " +

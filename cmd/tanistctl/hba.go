@@ -24,7 +24,10 @@ func (a *app) hbaCommand() *cobra.Command {
 		Short: "Show or change the pg_hba.conf rules of all members",
 		Long: `Shows or changes postgresql.pg_hba in the dynamic configuration. A change is undone
 if PostgreSQL rejects it, or if it keeps a member from connecting to another one, or the superuser
-from connecting locally.`,
+from connecting locally.
+
+If the dynamic configuration has no rules yet, the first change copies them from the members'
+pg_hba.conf.`,
 		Example: `  tanistctl hba list
   tanistctl hba add hostssl app app 10.1.0.0/16 scram-sha-256
   tanistctl hba remove hostssl app app 10.1.0.0/16 scram-sha-256`,
@@ -90,8 +93,16 @@ func (a *app) changeRules(
 	}
 	ctx, release := untilHangup(ctx) // untested access rules must be undone
 	defer release()
+	isShown := false
+	showOnce := func(before, after []byte) error { // a change is repeated after a concurrent one
+		if isShown {
+			return nil
+		}
+		isShown = true
+		return a.printConfigChange(before, after)
+	}
 	return change(cluster, ctx, operate.HBARuleOptions{
 		Rule: hba.Join(words), After: o.after, SkipLoginTest: o.skipLoginTest,
-		Confirm: a.printConfigChange, Progress: a.printUnmarked,
+		Confirm: showOnce, Progress: a.printUnmarked,
 	})
 }

@@ -47,11 +47,13 @@ const (
 	Logins       Selection = "logins"      // all logins that depend on pg_hba.conf
 	Names        Selection = "names"       // waits for a certificate with the cluster's tls.extra_names
 	ArchiveProbe Selection = "archive"     // no check, but Report.Archive
+	RulesFile    Selection = "hba"         // no check, but Report.Rules
 )
 
 // Valid reports whether s is one of the selections.
 func (s Selection) Valid() bool {
-	return slices.Contains([]Selection{Everything, Replication, Access, Source, Logins, Names, ArchiveProbe}, s)
+	all := []Selection{Everything, Replication, Access, Source, Logins, Names, ArchiveProbe, RulesFile}
+	return slices.Contains(all, s)
 }
 
 // Node is the part of an ha.Node that the checks use.
@@ -131,6 +133,8 @@ func (m *Member) Report(ctx context.Context, r Request) Report {
 		report.Checks = m.checkLogins(ctx, st)
 	case Names:
 		report.Checks = []Check{m.awaitNames(ctx, st)}
+	case RulesFile:
+		report.Rules = m.readRulesFile(ctx, st)
 	case ArchiveProbe:
 		report.Archive = m.probeArchive(ctx, st, r.File)
 	case Replication:

@@ -18,6 +18,7 @@ type Report struct {
 	Server        *ServerFacts  `json:"server,omitempty"`  // nil: the server did not answer
 	Source        *SourceFacts  `json:"source,omitempty"`  // only for the selection Source
 	Archive       *ArchiveFacts `json:"archive,omitempty"` // only for the selection ArchiveProbe
+	Rules         *RulesFacts   `json:"rules,omitempty"`   // only for the selection RulesFile
 	Clients       *ClientFacts  `json:"clients,omitempty"` // nil before release 0.5.0
 	// StoreVoters says for each voting member of the embedded etcd whether it is healthy. It is
 	// left out if no member has a site.
