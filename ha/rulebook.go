@@ -116,6 +116,7 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (Decisi
 				continue
 			}
 			d := rules.Gate(now, v, r.ID, r.Check(now, (*View)(v)), b.checkOf)
+			rules.StopBeforeRelease(now, v, &d)
 			if !rules.ResolveVerdict(now, v, &d, s.Beside) {
 				trace = append(trace, Skipped{r.ID, d.Text})
 				continue
