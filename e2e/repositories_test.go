@@ -122,6 +122,10 @@ func TestRepositoryInS3(t *testing.T) {
 	s.ctl("edit-config", "--force", "-s", "postgresql.create_replica_methods=[pgbackrest, basebackup]", "-s",
 		"postgresql.pgbackrest={command: pgbackrest --stanza=batman --delta restore, keep_data: true, no_params: true}")
 	s.clone(s.failOver(), "pgbackrest")
+	out := s.shell("tanistctl backup --status")
+	if !strings.Contains(out, "Restorable") || strings.Contains(out, "gap") {
+		t.Errorf("the check for gaps does not confirm the archive:\n%s", out)
+	}
 	s.checkRestores()
 }
 
