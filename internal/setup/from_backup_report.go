@@ -23,8 +23,12 @@ func (r *rebuilder) show(data operate.RestoredCopy, settings []byte) {
 	if !data.LastCommit.IsZero() {
 		last = restore.FormatTime(data.LastCommit)
 	}
-	r.printf("Restored in %v\n  last commit:   %s\n  last archived: %s", data.Took.Round(100*time.Millisecond), last,
-		restore.FormatTime(r.found.LastWrite))
+	r.printf("Restored in %v\n  last commit:   %s", data.Took.Round(100*time.Millisecond), last)
+	if archived := restore.FormatTime(r.found.LastWrite); r.Copy { // the source goes on archiving during the replay
+		r.printf("  last archived: %s, as of the start of this command", archived)
+	} else {
+		r.printf("  last archived: %s", archived)
+	}
 	for _, check := range data.Checks {
 		r.printf("  checks:        %s", check)
 	}

@@ -80,7 +80,7 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 	}
 	err := w.cluster.Rebuild(ctx, o)
 	if r.warn(warnings); err != nil {
-		r.printf("The agent keeps running. Repeat the command to continue.")
+		r.printf("The agent keeps running. Repeat the command to try again.")
 	}
 	if _, isAlive := errors.AsType[*stillArchivingError](context.Cause(ctx)); isAlive {
 		return context.Cause(ctx)
