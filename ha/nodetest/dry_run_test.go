@@ -21,7 +21,9 @@ func TestDryRunWarnsIfCommitsWouldWait(t *testing.T) {
 		"switchover":                  {},
 		"failover":                    {isFailover: true},
 		"switchover of a nosync node": {isLeaderNoSync: true, want: "switchover" + wait + "is tagged as nosync"},
-		"failover of a lost leader":   {isFailover: true, isLeaderLost: true, want: "failover" + wait + "does not answer"},
+		"failover of a lost leader": {
+			isFailover: true, isLeaderLost: true, want: "failover" + wait + "does not answer",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,13 +40,15 @@ func TestDryRunWarnsIfCommitsWouldWait(t *testing.T) {
 				if test.isFailover {
 					plan = c.Operate().PlanFailover
 				}
-				got, err := plan(t.Context(), operate.HandoverOptions{Candidate: "b", Progress: func(p operate.Progress) {
+				collect := func(p operate.Progress) {
 					if p.Kind == operate.Warning && strings.Contains(p.Message, "commits would wait") {
 						warnings += p.Message
 					}
-				}})
+				}
+				got, err := plan(t.Context(), operate.HandoverOptions{Candidate: "b", Progress: collect})
 				must(t, err)
-				if got.Refusal != nil || (warnings == "") != (test.want == "") || !strings.Contains(warnings, test.want) {
+				isAsWanted := (warnings == "") == (test.want == "") && strings.Contains(warnings, test.want)
+				if got.Refusal != nil || !isAsWanted {
 					t.Errorf("refusal %v, warnings %q, want %q", got.Refusal, warnings, test.want)
 				}
 			})

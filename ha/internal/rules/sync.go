@@ -99,9 +99,9 @@ func syncObserveInterval(v *state.View) time.Duration {
 	return time.Second
 }
 
-// awaitsFirstVoter reports whether no voter of a quorum streams yet, as after a promotion. The first
-// one lets the leader drop the others from /sync. Until then an election needs the vote of the former
-// leader, which has none while it is rewound.
+// awaitsFirstVoter reports whether no voter of a quorum streams yet, as after a promotion. The
+// first one lets the leader drop the others from /sync. Until then an election needs the vote of
+// the former leader, which has none while it is rewound.
 func awaitsFirstVoter(v *state.View) bool {
 	key, sql := v.SyncKey(), v.Local.Obs.SQL
 	return key.Quorum > 0 && sql != nil && len(key.Voters.Both(v.SyncTarget(sql).Active)) == 0

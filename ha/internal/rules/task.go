@@ -70,10 +70,10 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 // reports its progress every five seconds.
 const rewindSilenceLimit = 30 * time.Second
 
-// cancelWithoutSource cancels a clone or rewind whose source is not the leader and will send nothing
-// more. A member key does not prove that the server works: if it is frozen, or its disk hangs, its
-// kernel keeps the connection open. A rewind that still copies is left alone, because an
-// interruption costs a clone. That is possible if the source was the leader of a standby cluster.
+// cancelWithoutSource cancels a clone or rewind whose source is gone or silent, and is not the
+// leader. A member key does not prove that the server works: if it is frozen, or its disk hangs,
+// its kernel keeps the connection open. A rewind that still copies, as it may from the former
+// leader of a standby cluster, is left alone, because an interruption costs a clone.
 func cancelWithoutSource(now time.Time, v *state.View) Verdict {
 	t, up, l := v.Task, v.Task.Task.Upstream, v.OtherLeader()
 	switch {
