@@ -131,30 +131,33 @@ func (c *cluster) waitStreaming(ctx context.Context) (err error) {
 
 // settle sets the mode, and waits until the agents know that the standby could take over.
 func (c *cluster) settle(ctx context.Context, m mode) error {
+	setting, state := "on", "sync"
+	switch m {
+	case asynchronous:
+		setting, state = "off", "async"
+	case quorum:
+		setting, state = "quorum", "quorum"
+	}
 	if c.mode != m {
-		change := map[string]any{"synchronous_mode": m != asynchronous, "synchronous_mode_strict": m == strict}
+		change := map[string]any{"synchronous_mode": setting, "synchronous_mode_strict": m.isStrict()}
 		if err := c.PatchConfig(ctx, change); err != nil {
 			return err
 		}
 		c.mode = m
 	}
-	check, state := "/async", "async"
-	if m != asynchronous {
-		check, state = "/sync", "sync"
-	}
-	// Of two standbys, one stays asynchronous. "sync" sorts after the other states.
+	// Of two standbys, one may stay asynchronous, and "async" sorts before the other states.
 	query := "select max(sync_state) = '" + state + "' from pg_stat_replication"
 	if err := c.await(ctx, string(m)+" replication", query); err != nil {
 		return err
 	}
 	return testcluster.Await(ctx, "the standby's agent", func(ctx context.Context) error {
 		for _, n := range c.leader.Others() {
-			if (n == c.standby || !c.hasCascade) && n.HealthStatus(ctx, check) == http.StatusOK {
+			if (n == c.standby || !c.hasCascade) && n.HealthStatus(ctx, "/"+state) == http.StatusOK {
 				c.standby = n
 				return nil
 			}
 		}
-		return fmt.Errorf("no standby answers GET %s with 200", check)
+		return fmt.Errorf("no standby answers GET /%s with 200", state)
 	})
 }
 

@@ -9,9 +9,9 @@
 //		[-members N] [-against DIR] [-cascade] [-buffers GB] [-json FILE] [-picture FILE]
 //
 // The systems take turns, in an order that is reversed in each round, and the machine should do
-// nothing else. The mode strict needs -members 3, as commits would otherwise wait for the former
-// primary. Rounds that are already in FILE are skipped. The exit code is 1 if a round lost an
-// acknowledged row or saw two primaries.
+// nothing else. The modes strict and quorum need -members 3, as commits would otherwise wait for
+// the former primary. Rounds that are already in FILE are skipped. The exit code is 1 if a round
+// lost an acknowledged row or saw two primaries.
 package large
 
 import (
@@ -47,10 +47,13 @@ const (
 	asynchronous mode = "asynchronous"
 	synchronous  mode = "synchronous"
 	strict       mode = "strict" // synchronous, and commits wait if there is no standby
+	quorum       mode = "quorum" // strict, and any standby may confirm a commit
 )
 
 // modes lists them all, in the order of the report.
-var modes = []mode{asynchronous, synchronous, strict}
+var modes = []mode{asynchronous, synchronous, strict, quorum}
+
+func (m mode) isStrict() bool { return m == strict || m == quorum }
 
 // plan names one round.
 type plan struct {
@@ -157,7 +160,7 @@ func (o options) chosenModes() ([]mode, error) {
 		return nil, fmt.Errorf("-mode: %w", err)
 	case o.members != 2 && o.members != 3:
 		return nil, errors.New("-members must be 2 or 3")
-	case o.members == 2 && slices.Contains(chosen, strict):
+	case o.members == 2 && slices.ContainsFunc(chosen, mode.isStrict):
 		return nil, errors.New("strict mode needs a second standby (hint: -members 3)")
 	}
 	return chosen, nil

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -182,7 +183,11 @@ func (r *round) handOver(ctx context.Context) error {
 	if r.Event == stop {
 		return r.old.Stop(ctx)
 	}
-	return r.Switchover(ctx, r.old, r.standby)
+	err := r.Switchover(ctx, r.old, r.standby)
+	if err != nil && r.System == patroni && strings.Contains(err.Error(), "status unknown") {
+		return nil // its REST API gives up after two loops, but the switchover goes on
+	}
+	return err
 }
 
 func (r *round) crash(ctx context.Context) (err error) {
