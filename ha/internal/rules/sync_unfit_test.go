@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -25,6 +26,11 @@ type unfitChoice struct {
 
 // chosen names the synchronous standbys. The members in noFailover have that tag.
 func (u unfitChoice) chosen(noFailover ...string) string {
+	v := u.view(noFailover...)
+	return strings.Join(v.SyncTarget(v.Local.Obs.SQL).Chosen, "")
+}
+
+func (u unfitChoice) view(noFailover ...string) *state.View {
 	const end = 1 << 30
 	v := state.View{Settings: settings.DefaultSettings()}
 	v.Self.Name, v.Settings.Sync.Mode, v.Settings.Sync.Count = "a", u.mode, u.count
@@ -45,7 +51,7 @@ func (u unfitChoice) chosen(noFailover ...string) string {
 		v.Store.Cluster.Members, sql.Senders = append(v.Store.Cluster.Members, m), append(sql.Senders, s)
 	}
 	v.Local.Obs.SQL = sql
-	return strings.Join(v.SyncTarget(sql).Chosen, "")
+	return &v
 }
 
 // An election bars these members, so none of them should be the only one that may take over.
@@ -117,5 +123,19 @@ func TestFailedWatchdogIsReportedUntilItIsArmed(t *testing.T) {
 	}
 	if want := []string{dcs.WatchdogFailed, dcs.WatchdogFailed, ""}; !slices.Equal(published, want) {
 		t.Errorf("the member key says %q, want %q", published, want)
+	}
+}
+
+// With remote_apply, each commit would wait for the delay of the replacement.
+func TestDelayedStandbyReplacesAnUnfitOneOnlyIfCommitsIgnoreItsReplay(t *testing.T) {
+	b := dcs.MemberData{TanistUnfit: takeover.Unfitness{}.With(takeover.PrePromoteMissing, "")}
+	for commit, want := range map[string]string{"on": "c", "remote_apply": "b"} {
+		choice := unfitChoice{synchronous.Priority, 1, b, "b", []postgres.LSN{0, 0}}
+		v := choice.view()
+		v.Store.Cluster.Member("c").Data.TanistUnfit = takeover.Unfitness{}.With(takeover.ReplayDelayed, "")
+		v.Settings.Postgres.Parameters = map[string]string{"synchronous_commit": commit}
+		if got := strings.Join(v.SyncTarget(v.Local.Obs.SQL).Chosen, ""); got != want {
+			t.Errorf("with synchronous_commit = %s, %s is chosen; want %s", commit, got, want)
+		}
 	}
 }

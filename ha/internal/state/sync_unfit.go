@@ -14,8 +14,12 @@ import (
 func chooseFitStandbys(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
 	ranked := slices.Clone(members)
 	for i := range ranked {
-		grade, _ := takeover.UnfitnessOf(v.Store.Cluster.Member(ranked[i].Name)).Worst()
-		ranked[i].Unfit, ranked[i].FailedBefore = grade >= takeover.Defective, grade == takeover.FailedBefore
+		reasons := takeover.UnfitnessOf(v.Store.Cluster.Member(ranked[i].Name))
+		grade, _ := reasons.Worst()
+		// With remote_apply, each commit would wait for a replay that is held back.
+		delaysCommits := p.Applied && (reasons.Has(takeover.ReplayDelayed) || reasons.Has(takeover.ReplayPaused))
+		ranked[i].Unfit = grade >= takeover.Defective || delaysCommits
+		ranked[i].FailedBefore = grade == takeover.FailedBefore
 	}
 	chosen, active = chooseUnstalledStandbys(v, ranked, p)
 	senders := v.MemberSenders()
