@@ -114,17 +114,15 @@ func pauseConfig(now time.Time, v *state.View) Verdict {
 // leader while this server runs without a guard. The rule reads the DCS first: if the DCS is
 // unreachable, maintenance mode continues and the guard must not stop the server.
 func pauseEndFence(now time.Time, v *state.View) Verdict {
-	o, s := fenceOrder(now, v), &v.Store
+	o := fenceOrder(now, v)
 	switch {
 	case !primaryEndsPause(now, v) || !awaitsFence(now, v):
 		return pass("no primary without a guard is about to end maintenance mode")
 	case !v.Before(now, o.Fast):
 		return pass("the leader key has to be renewed first")
 	case v.Fence.Armed: // it is extended until the mode has ended
-	case s.Problem != "" || s.Urgent || !v.IsLaneFree(state.LaneStore):
-		return pass("the DCS has to be read first")
-	case !hasReadSincePauseEnd(v):
-		return act("maintenance mode has reached its end time: checking for an extension", state.LoadCluster{})
+	case !hasReadSincePauseEnd(v) || v.Store.Urgent || !v.IsLaneFree(state.LaneStore):
+		return readBeforePauseEnd(v)
 	}
 	return act("maintenance mode has reached its end time: arming the fence first", state.ArmFence{Order: o})
 }
@@ -160,8 +158,8 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 		return pass("the DCS refuses the change, and the agent is shutting down")
 	case primaryEndsPause(now, v) && awaitsFence(now, v):
 		return pass("the fence has to be armed first")
-	case primaryEndsPause(now, v) && !mayHaveEndedPause(v) && !hasReadSincePauseEnd(v):
-		return pass("the DCS has to answer first, because a write without an answer keeps the fence armed")
+	case primaryEndsPause(now, v) && v.Fence.Armed && !mayHaveEndedPause(v) && !hasReadSincePauseEnd(v):
+		return readBeforePauseEnd(v) // a write without an answer would keep the fence armed
 	}
 	return act("maintenance mode has reached its end time", resumeConfigWrite(v))
 }

@@ -43,6 +43,14 @@ func hasReadSincePauseEnd(v *state.View) bool {
 	return v.Store.Problem == "" && !v.Store.Sent.Before(v.Settings.PausedUntil)
 }
 
+// readBeforePauseEnd reads the DCS, unless other rules are doing that, or the DCS does not answer.
+func readBeforePauseEnd(v *state.View) Verdict {
+	if s := &v.Store; s.Problem != "" || s.Urgent || !v.IsLaneFree(state.LaneStore) {
+		return pass("the DCS has to be read first")
+	}
+	return act("maintenance mode has reached its end time: checking for an extension", state.LoadCluster{})
+}
+
 // leavesPauseUnended reports whether the agent is shutting down, and a read shows that its last
 // write has failed. A store may refuse writes for long, as a full etcd does.
 func leavesPauseUnended(v *state.View) bool {
