@@ -305,6 +305,8 @@ const (
 	// which follows has no known obstacle.
 	PhaseChecking PhaseName = "checking"
 	PhaseChecked  PhaseName = "checked"
+	// PhaseCopied (rewind) means that the rest of the task does not need its source.
+	PhaseCopied PhaseName = "copied"
 )
 
 // Outcome is what a finished task reports besides success.

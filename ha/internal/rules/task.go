@@ -77,7 +77,7 @@ const rewindSilenceLimit = 30 * time.Second
 func cancelWithoutSource(now time.Time, v *state.View) Verdict {
 	t, up, l := v.Task, v.Task.Task.Upstream, v.OtherLeader()
 	switch {
-	case up == nil || l == nil || l.Name == up.Name || up.Name == state.RemoteName:
+	case up == nil || l == nil || l.Name == up.Name || up.Name == state.RemoteName || t.Phase == postgres.PhaseCopied:
 	case v.Store.Cluster.Member(up.Name) == nil:
 		return act("the source of the clone or rewind is gone: "+up.Name,
 			state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})

@@ -244,6 +244,7 @@ func (c *Copier) runRewind(
 	}
 	switch {
 	case err == nil:
+		phase(postgres.Phase{Name: postgres.PhaseCopied})
 		c.Data.PutLogsBack(true)
 		return c.finishRewind(ctx, u, before, held, phase)
 	case !begun:
