@@ -26,6 +26,13 @@ func hasReportedWAL(v *state.View) bool {
 	return known && lagBehindLastLeader(v) <= 0 && self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
 }
 
+// hasWALOfRenewedProof reports whether we have all WAL of a leader whose successors have only
+// failed to be promoted (safety 7.5).
+func hasWALOfRenewedProof(v *state.View) bool {
+	self, _ := state.LocalPosition(&v.Local)
+	return v.IsProofRenewed() && uint32(self.Timeline) == v.Store.Cluster.Status.Timeline && lagBehindLastLeader(v) <= 0
+}
+
 // lagBehindLastLeader is how many bytes this node is behind the last leader's last published
 // position. It is negative if this node has more. WAL on an older timeline beyond the switch does
 // not count, however long it is.

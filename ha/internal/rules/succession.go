@@ -63,7 +63,7 @@ func lacksHandover(v *state.View) bool {
 	switch {
 	case m == nil || m.Data.TanistFormat == 0 || v.Settings.StandbyCluster || v.Vacancy.Unseen:
 		return false
-	case m.Name == v.Self.Name || m.Data.TanistHeir == v.Self.Name:
+	case m.Name == v.Self.Name || m.Data.TanistHeir == v.Self.Name || hasWALOfRenewedProof(v):
 		return false
 	case v.Vacancy.Internal.HandedOver || v.DepartedMember(m.Name) != nil || hasReleasedOnRequest(v, m):
 		return bytesLeftBehind(v) > 0

@@ -178,7 +178,7 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	if may {
 		return pass(why)
 	}
-	if last, headStart := leaderWhoseWALIsHere(v); last != "" {
+	if last, headStart := leaderWhoseWALIsHere(now, v); last != "" {
 		if end := v.Vacancy.Since.Add(headStart); v.Before(now, end) {
 			return wait("this node has all WAL of %s, but a synchronous standby goes first", last).until(end)
 		}
@@ -194,17 +194,19 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 }
 
 // leaderWhoseWALIsHere names the last leader that has accepted writes, if it has handed over and
-// this node has received all of its WAL. headStart is how long synchronous standbys go first. It is
-// short after a failed attempt, or the member that failed would always be the next to try.
-func leaderWhoseWALIsHere(v *state.View) (name string, headStart time.Duration) {
-	self, _ := state.LocalPosition(&v.Local)
-	switch status := &v.Store.Cluster.Status; {
+// this node has received all of its WAL. headStart is how long that leader and the synchronous
+// standbys go first. After a failed attempt, it ends before the member that failed tries again.
+func leaderWhoseWALIsHere(now time.Time, v *state.View) (name string, headStart time.Duration) {
+	switch last := v.Store.Cluster.Status.Leader; {
 	case v.Vacancy.Internal.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v):
 		return v.Vacancy.LastName, v.Settings.HandoverTimeout
-	case v.IsProofRenewed() && uint32(self.Timeline) == status.Timeline && lagBehindLastLeader(v) <= 0:
-		return status.Leader, successorHeadStart
+	case !hasWALOfRenewedProof(v):
+		return "", 0
+	case v.Store.Cluster.Member(last) != nil: // after a failed switchover, it starts again
+		return last, min(v.Settings.HandoverTimeout, v.LongestTTL(now)/2)
+	default:
+		return last, successorHeadStart
 	}
-	return "", 0
 }
 
 // vacantPriority lets a better candidate with the same amount of WAL go first. The first criterion
