@@ -52,8 +52,11 @@ func (m *fakeMember) serveAgent(w http.ResponseWriter, r *http.Request) {
 }
 
 func (m *fakeMember) startDatabase(t *testing.T) {
-	m.database = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	m.database = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.queries.Add(1)
+		if r.URL.Path == "/silence" {
+			<-t.Context().Done()
+		}
 		fmt.Fprint(w, m.name)
 	}))
 	t.Cleanup(m.database.Close)
@@ -262,6 +265,24 @@ func TestCrowdReachesTheNextPrimary(t *testing.T) {
 	if got := int(next.queries.Load()); got != len(crowd) || old.queries.Load() != 0 {
 		t.Errorf("%d queries on the primary, want %d; %d on the standby", got, len(crowd), old.queries.Load())
 	}
+}
+
+// Clients that time out on a lost host close their sessions, and the server never confirms that.
+// shutdown-sessions skips such sessions.
+func TestAbandonedSessionsFreeTheirPlaces(t *testing.T) {
+	primary := &fakeMember{name: "a"}
+	primary.isPrimary.Store(true)
+	port := startProxy(t, Plain, primary)[0]
+	var sessions []net.Conn
+	for range maxconn {
+		sessions = append(sessions, connect(t, port))
+		fmt.Fprint(sessions[len(sessions)-1], "GET /silence HTTP/1.0\r\n\r\n")
+	}
+	await(t, "all sessions hang", func() bool { return primary.queries.Load() == maxconn })
+	for _, conn := range sessions {
+		must(t, conn.Close())
+	}
+	wantMember(t, connect(t, port), primary)
 }
 
 // Since 3.3, HAProxy would look for the request's host name in the member's certificate.
