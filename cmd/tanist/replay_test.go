@@ -55,7 +55,7 @@ func TestReplay(t *testing.T) {
 	}{
 		"no difference": {
 			file: writeRecord(t, nil),
-			out:  `(?s)^3 events of a in cluster demo, written by release 0\.0\.1; .*are the same as in the record\.\n$`,
+			out:  `(?s)^3 events of a in cluster demo, written by release 0\.0\.1; .*same as in the record\.\n$`,
 		},
 		"decisions": {
 			file:      writeRecord(t, nil),
