@@ -31,7 +31,7 @@ type Callbacks struct {
 type commandRunner struct {
 	log    *slog.Logger
 	report *failureReport // may be nil
-	env    []string       // added to the environment of each command
+	apiURL string         // for the environment of each command; may be empty
 
 	mu      sync.Mutex
 	failed  string // the action whose failure is reported
@@ -66,8 +66,7 @@ func (c *Callbacks) ReportTo(member string, set func(source string, all ...findi
 // SetAPIURL gives each command the variable TANIST_API_URL, so that it can ask this member's own
 // REST API for its current state. Call SetAPIURL before Run.
 func (c *Callbacks) SetAPIURL(url string) {
-	env := []string{"TANIST_API_URL=" + url}
-	c.changes.env, c.reloads.env = env, env
+	c.changes.apiURL, c.reloads.apiURL = url, url
 }
 
 // Run starts command with the arguments action, role and scope, after ending the one that runs. It
@@ -144,7 +143,9 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	action, role := argv[len(argv)-3], argv[len(argv)-2]
 	log := c.log.With("command", redact.Text(argv[0]), "action", action)
 	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Env = program.Environment(c.env...)
+	if cmd.Env = program.Environment(); c.apiURL != "" {
+		cmd.Env = append(cmd.Env, "TANIST_API_URL="+c.apiURL)
+	}
 	// A file, so that no goroutine waits for grandchildren that keep it open.
 	lost := func(err error) { log.Warn("the output of a callback is discarded", "error", err) }
 	if output, err := logrelay.Callback.Start(os.Stderr, lost); err != nil {
