@@ -28,8 +28,8 @@ func TestHBAWithBootstrapRules(t *testing.T) {
 
 // rulesOf returns the rules in a server's pg_hba.conf.
 func (c *cluster) rulesOf(n *testcluster.Node) string {
-	return c.query(n, `SELECT string_agg(concat_ws(' ', type, database, user_name, address, netmask, auth_method, error),
-		E'\n' ORDER BY line_number) FROM pg_hba_file_rules`)
+	return c.query(n, `SELECT string_agg(concat_ws(' ', type, database, user_name, address, netmask, auth_method,
+		error), E'\n' ORDER BY line_number) FROM pg_hba_file_rules`)
 }
 
 func refusesToCopyRules(c *cluster) {
@@ -60,7 +60,8 @@ func undoesFirstRule(c *cluster) {
 	}
 }
 
-// addsRulesAtOnce starts from bootstrap.pg_hba's state again, so that the commands also race to copy.
+// addsRulesAtOnce starts from bootstrap.pg_hba's state again, so that the commands also race to
+// copy.
 func addsRulesAtOnce(c *cluster) {
 	c.ctl("edit-config", "--force", "-s", "postgresql.pg_hba=null")
 	before := c.rulesOf(c.awaitHealthy())
@@ -69,7 +70,8 @@ func addsRulesAtOnce(c *cluster) {
 	var all sync.WaitGroup
 	for _, name := range []string{"a", "b", "c", "c"} {
 		all.Go(func() {
-			if out, code, err := c.Ctl(ctx, "hba", "add", "host "+name+" app 192.0.2.0/24 md5"); err != nil || code != 0 {
+			out, code, err := c.Ctl(ctx, "hba", "add", "host "+name+" app 192.0.2.0/24 md5")
+			if err != nil || code != 0 {
 				c.t.Errorf("add %s: exit %d, %v\n%s", name, code, err, out)
 			}
 		})

@@ -177,9 +177,11 @@ func (c *cluster) serverOf(ctx context.Context, conn *pgx.Conn) (address string)
 // full. TCP_USER_TIMEOUT would take that for a lost host.
 func (c *cluster) checkStalledCopySurvives(h *testcluster.HAProxy) {
 	c.t.Helper()
-	c.query(c.awaitHealthy(), `CREATE TABLE loaded (line text);
-		CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(20); RETURN NULL; END';
-		CREATE TRIGGER stall BEFORE INSERT ON loaded EXECUTE FUNCTION stall()`)
+	leader := c.awaitHealthy()
+	c.query(leader, `CREATE TABLE loaded (line text)`)
+	c.query(leader, `CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql
+		AS 'BEGIN PERFORM pg_sleep(20); RETURN NULL; END'`)
+	c.query(leader, `CREATE TRIGGER stall BEFORE INSERT ON loaded EXECUTE FUNCTION stall()`)
 	ctx, cancel := c.ctx()
 	defer cancel()
 	conn, err := c.connectToPrimary(ctx, h, func() {})

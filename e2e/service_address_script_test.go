@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// fakeIP logs each change of the address. The first one, which the callback itself makes, is lost at
-// once, as if systemd-networkd had removed it.
+// fakeIP logs each change of the address. The first one, which the callback itself makes, is lost
+// at once, as if systemd-networkd had removed it.
 const fakeIP = `#!/bin/sh
 cd "$(dirname "$0")"
 case $* in

@@ -66,7 +66,8 @@ func (t *loginTrial) conclude(ctx context.Context) error {
 
 var errConfigChangedMeanwhile = errors.New("somebody else has changed the dynamic configuration meanwhile")
 
-// undo takes the change out of the stored configuration, and waits until the members use the result.
+// undo takes the change out of the stored configuration, and waits until the members use the
+// result.
 func (t *loginTrial) undo(ctx context.Context) error {
 	return repeatOnConflict(func() error {
 		now, err := t.load(ctx)

@@ -25,14 +25,14 @@ type HBARuleOptions struct {
 	SkipLoginTest bool
 
 	// Confirm, if not nil, is called after the checks, with the dynamic configuration before and
-	// after the change, as JSON. Its error ends the call, and nothing is changed. It is called again
-	// if the change must be repeated because somebody else has written the configuration.
+	// after the change, as JSON. Its error ends the call, and nothing is changed. It is called
+	// again if the change must be repeated because somebody else has written the configuration.
 	Confirm  func(before, after []byte) error
 	Progress func(Progress)
 }
 
-// HBARules returns postgresql.pg_hba of the dynamic configuration, or if that has none, the rules of
-// the members' pg_hba.conf. progress, which may be nil, gets a [Warning] for each role in which
+// HBARules returns postgresql.pg_hba of the dynamic configuration, or if that has none, the rules
+// of the members' pg_hba.conf. progress, which may be nil, gets a [Warning] for each role in which
 // servers use other rules.
 func (c *Cluster) HBARules(ctx context.Context, progress func(Progress)) ([]string, error) {
 	s, err := c.loadHBARules(ctx, progress)
@@ -43,8 +43,8 @@ func (c *Cluster) HBARules(ctx context.Context, progress func(Progress)) ([]stri
 // exists keeps its place unless After is set, so the call can be repeated. Calls may also run at
 // the same time, on any hosts.
 //
-// If the dynamic configuration has no rules yet, it also gets those of the members' pg_hba.conf. That
-// is refused as [WrongState] unless all running servers have the same rules.
+// If the dynamic configuration has no rules yet, it also gets those of the members' pg_hba.conf.
+// That is refused as [WrongState] unless all running servers have the same rules.
 func (c *Cluster) AddHBARule(ctx context.Context, o HBARuleOptions) error {
 	if err := hba.CheckQuotes(o.Rule); err != nil {
 		return refuseFor(InvalidOptions, err).hinted("put such a value in double quotes, and a space before a comment")
@@ -125,7 +125,8 @@ func (c *Cluster) loadHBARules(ctx context.Context, report reporter) (hbaState, 
 	return hbaState{}, err
 }
 
-// hasInvalidRules reports, for a configuration from which members read no rules, whether it has any.
+// hasInvalidRules reports, for a configuration from which members read no rules, whether it has
+// any.
 func hasInvalidRules(raw []byte) bool {
 	var config struct {
 		PostgreSQL struct {
@@ -207,8 +208,8 @@ func (c *Cluster) tryHBAChange(ctx context.Context, o HBARuleOptions, change hba
 	return c.editConfig(ctx, edit)
 }
 
-// revertRule returns the configuration now, with rule as it was in the list old. It keeps what other
-// commands have added or removed since.
+// revertRule returns the configuration now, with rule as it was in the list old. It keeps what
+// other commands have added or removed since.
 func revertRule(now []byte, old []string, rule string) ([]byte, error) {
 	s, err := sharedSettings(now)
 	if err != nil {

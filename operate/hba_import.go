@@ -14,8 +14,8 @@ const copyByHand = "store all rules that the cluster needs in postgresql.pg_hba 
 	"that list replaces pg_hba.conf on every member"
 
 // rulesInForce returns the lines of the members' pg_hba.conf, for a cluster whose dynamic
-// configuration has none. That is so where the rules came from bootstrap.pg_hba. A first shared list
-// replaces each member's file, so every running server must have the same rules as the leader.
+// configuration has none. That is so where the rules came from bootstrap.pg_hba. A first shared
+// list replaces each member's file, so every running server must have the same rules as the leader.
 func (c *Cluster) rulesInForce(ctx context.Context, keys dcs.Cluster, report reporter) ([]string, error) {
 	replies := doctor.Ask(ctx, c.get, keys.Members, doctor.RulesFile)
 	at := slices.IndexFunc(replies, func(r doctor.Reply) bool { return r.Member.Name == keys.LeaderName() })
