@@ -31,7 +31,7 @@ bench-fleet: packages-test
 bench-route: packages-route
 	$(GORUN) ./bench route $(BENCH)
 
-## what each recipe of docs/applications.md costs; root
+## what each recipe of docs/applications.md costs, also in a crowd; root, 20 minutes (BENCH='-crowd 0')
 bench-recipes: packages-recipes
 	$(GORUN) ./bench recipes $(BENCH)
 

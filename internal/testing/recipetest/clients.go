@@ -7,15 +7,18 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The client programs. Their last two arguments are the number of clients, and the pause between
-// two statements in milliseconds. For each statement they print a line:
+// The client programs. Their last three arguments are the number of clients, the pause after each
+// statement, and the time after which a client gives up, both in milliseconds. With 0, it has only
+// the timeouts of its recipe. For each statement they print a line:
 //
 //	CLIENT UNIX_MILLISECONDS ok
 //	CLIENT UNIX_MILLISECONDS failed: REASON
@@ -46,9 +49,21 @@ func (c Cost) IsWarned() bool { return c.Recipe == PgBouncer || c.Recipe == Pgx 
 // clients follows the output of one client program.
 type clients struct {
 	program    *testcluster.Program
-	read       int // bytes of the output
-	lastCommit [ClientsPerRecipe]time.Time
+	command    []string // without the last three arguments
+	read       int      // bytes of the output
+	lastCommit []time.Time
 	cost       Cost // since the operation began
+}
+
+func startClients(
+	c *testcluster.Cluster, name string, command []string, count int, pause, timeout time.Duration,
+) (*clients, error) {
+	millis := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+	args := slices.Concat(command, []string{strconv.Itoa(count), millis(pause), millis(timeout)})
+	program, err := c.StartProgram("clients of "+name, args...)
+	return &clients{
+		program: program, command: command, lastCommit: make([]time.Time, count), cost: Cost{Recipe: name},
+	}, err
 }
 
 // update reads the new lines. It skips those of a driver's own log.
@@ -92,6 +107,7 @@ func (c *clients) awaitCommits(ctx context.Context, since time.Time) error {
 // Load is the clients of all recipes. Each inserts a row, pauses, and reconnects after an error.
 type Load struct {
 	cluster *testcluster.Cluster
+	pause   time.Duration
 	all     []*clients
 }
 
@@ -104,20 +120,62 @@ func Start(ctx context.Context, c *testcluster.Cluster, pause time.Duration) (*L
 	if err := createDatabase(ctx, c); err != nil {
 		return nil, err
 	}
-	l := &Load{cluster: c}
+	l := &Load{cluster: c, pause: pause}
 	for _, r := range recipes {
 		command, err := r.setUp(ctx, c)
 		if err != nil {
 			return nil, fmt.Errorf("set up %s: %w", r.name, err)
 		}
-		command = append(command, strconv.Itoa(ClientsPerRecipe), strconv.FormatInt(pause.Milliseconds(), 10))
-		program, err := c.StartProgram("clients of "+r.name, command...)
-		if err != nil {
+		if err := l.add(r.name, command); err != nil {
 			return nil, err
 		}
-		l.all = append(l.all, &clients{program: program, cost: Cost{Recipe: r.name}})
 	}
 	return l, l.awaitCommits(ctx)
+}
+
+func (l *Load) add(name string, command []string) error {
+	added, err := startClients(l.cluster, name, command, ClientsPerRecipe, l.pause, 0)
+	if err == nil {
+		l.all = append(l.all, added)
+	}
+	return err
+}
+
+// AddOtherHAProxy adds the recipe OtherHAProxy, with the file that another tanistctl prints.
+func (l *Load) AddOtherHAProxy(ctx context.Context, tanistctl string) error {
+	command, err := runPrintedHAProxy(ctx, l.cluster, tanistctl, 6000)
+	if err != nil {
+		return fmt.Errorf("set up %s: %w", OtherHAProxy, err)
+	}
+	if err := l.add(OtherHAProxy, command); err != nil {
+		return err
+	}
+	return l.awaitCommits(ctx)
+}
+
+// Each client of a crowd waits CrowdPause after a statement or a failure, and gives up a statement
+// or an attempt to connect after CrowdTimeout.
+const (
+	CrowdPause   = time.Second
+	CrowdTimeout = 2 * time.Second
+)
+
+// WithCrowd calls play while that many more clients use one recipe. Their Cost is the last of each
+// operation.
+func (l *Load) WithCrowd(ctx context.Context, recipe string, size int, play func() error) error {
+	at := slices.IndexFunc(l.all, func(c *clients) bool { return c.cost.Recipe == recipe })
+	if at < 0 {
+		return fmt.Errorf("there is no recipe %q", recipe)
+	}
+	crowd, err := startClients(l.cluster, recipe+" in a crowd", l.all[at].command, size, CrowdPause, CrowdTimeout)
+	if err != nil {
+		return err
+	}
+	l.all = append(l.all, crowd)
+	errPlay := play()
+	l.all = l.all[:len(l.all)-1]
+	_, err = crowd.program.End(ctx, syscall.SIGKILL)
+	return errors.Join(errPlay, err)
 }
 
 func createDatabase(ctx context.Context, c *testcluster.Cluster) error {

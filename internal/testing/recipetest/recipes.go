@@ -32,6 +32,7 @@ const (
 	Pgx            = "pgx"
 	HAProxy        = "HAProxy"
 	ServiceAddress = "service address"
+	OtherHAProxy   = "other HAProxy" // see Load.AddOtherHAProxy
 )
 
 const (
@@ -63,6 +64,7 @@ func ClusterOptions(ctx context.Context, dynamic map[string]any) (testcluster.Op
 			return nil, fmt.Errorf("read the settings for a service address: %w", err)
 		}
 		cfg, err := testcluster.BaseConfig(c, n)
+		testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters.max_connections", MaxClients)
 		for key, value := range added.PostgreSQL {
 			testcluster.Set(cfg, "postgresql."+key, value)
 		}
@@ -78,6 +80,7 @@ func ClusterOptions(ctx context.Context, dynamic map[string]any) (testcluster.Op
 func checkInstalled(ctx context.Context) error {
 	for _, command := range [][]string{
 		{python, "-c", "import psycopg2"}, {"javac", "-version"}, {"test", "-e", jdbcJar}, {"arping", "-V"},
+		{"curl", "-V"},
 	} {
 		if exec.CommandContext(ctx, command[0], command[1:]...).Run() != nil {
 			return &testcluster.MissingError{Program: strings.Join(command, " "), Hint: "make packages-recipes"}
@@ -137,11 +140,30 @@ func setUpPgx(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
 }
 
 func setUpHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	h, err := StartHAProxy(ctx, c, haproxy.Plain)
+	return runPrintedHAProxy(ctx, c, c.Programs.Tanistctl(), 5000)
+}
+
+// MaxClients is HAProxy's maxconn, PgBouncer's max_client_conn and PostgreSQL's max_connections.
+const MaxClients = 1000
+
+// runPrintedHAProxy runs the file that a tanistctl prints, and returns the command of its client.
+func runPrintedHAProxy(ctx context.Context, c *testcluster.Cluster, tanistctl string, port int) ([]string, error) {
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		return nil, &testcluster.MissingError{Program: "haproxy", Hint: "make packages-recipes"}
+	}
+	text, code, err := c.Run(ctx, tanistctl, "-c", c.Nodes[0].ConfigFile,
+		"haproxy", "--bind", c.Address, "--port", fmt.Sprint(port))
+	if err != nil || code != 0 {
+		return nil, errors.Join(fmt.Errorf("print HAProxy's file: exit code %d: %s", code, text), err)
+	}
+	name := fmt.Sprint("haproxy-", port)
+	file, err := c.WriteFile(name+".cfg", Unprivileged(text))
 	if err != nil {
 		return nil, err
 	}
-	return libpqClient(fmt.Sprintf("host=%s port=%d dbname=app user=app", c.Address, h.Ports["primary"])), nil
+	// The standbys fail their first check for the primary.
+	err = startAndAwait(ctx, c, name, "is DOWN", "haproxy", "-db", "-n", fmt.Sprint(MaxClients), "-f", file)
+	return libpqClient(fmt.Sprintf("host=%s port=%d dbname=app user=app", c.Address, port)), err
 }
 
 // StartHAProxy runs the file of tanistctl haproxy, and returns when it has found the primary.
@@ -189,6 +211,7 @@ const debianIni = `[databases]
 listen_addr = %s
 listen_port = 6432
 unix_socket_dir = %s
+max_client_conn = %[3]d
 auth_type = trust
 auth_file = %[2]s/userlist.txt
 `
@@ -207,7 +230,8 @@ func setUpPgBouncer(ctx context.Context, c *testcluster.Cluster) ([]string, erro
 		return nil, errors.Join(fmt.Errorf("make the included file: exit code %d: %s", code, out), err)
 	}
 	_, errUsers := c.WriteFile("pgbouncer/userlist.txt", `"app" ""`+"\n")
-	ini, errIni = c.WriteFile("pgbouncer/pgbouncer.ini", fmt.Sprintf(debianIni, c.Address, dir)+paths.Replace(ini))
+	ini = fmt.Sprintf(debianIni, c.Address, dir, MaxClients) + paths.Replace(ini)
+	ini, errIni = c.WriteFile("pgbouncer/pgbouncer.ini", ini)
 	// This cluster has neither TLS nor a login, as the other recipes assume.
 	follower = regexp.MustCompile(`restapi: .*`).ReplaceAllString(strings.ReplaceAll(follower, "https:", "http:"), "")
 	follower, errFollower = c.WriteFile("pgbouncer/tanist.yml", paths.Replace(follower))

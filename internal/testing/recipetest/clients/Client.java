@@ -1,4 +1,4 @@
-// Writes through JDBC. Arguments: URL CLIENTS PAUSE_MS. See ../clients.go.
+// Writes through JDBC. Arguments: URL CLIENTS PAUSE_MS TIMEOUT_MS. See ../clients.go.
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -8,9 +8,12 @@ import java.util.concurrent.locks.LockSupport;
 public class Client {
     public static void main(String[] args) {
         long pauseNanos = Long.parseLong(args[2]) * 1_000_000;
-        for (int i = 0; i < Integer.parseInt(args[1]); i++) {
+        int clients = Integer.parseInt(args[1]), timeout = Integer.parseInt(args[3]) / 1000;
+        String url = timeout == 0 ? args[0] : args[0].replaceAll("socketTimeout=\\d+", "socketTimeout=" + timeout);
+        for (int i = 0; i < clients; i++) {
             int client = i;
-            new Thread(() -> write(client, args[0], pauseNanos)).start();
+            new Thread(() -> write(client, url, pauseNanos)).start();
+            LockSupport.parkNanos(pauseNanos / clients);
         }
     }
 
