@@ -147,7 +147,7 @@ func (s scrape) addClusterMetrics() {
 		float64(int64(epochSeconds(st.StoreSeen))))
 	s.boolGauge("patroni_is_paused", "Value is 1 if the cluster is paused, 0 otherwise.", st.Settings.Paused)
 	s.gauge("patroni_failover_priority",
-		"Failover priority of this node, 0 if it is not eligible for promotion.",
+		"Failover priority of this node, 0 if it is tagged nofailover.",
 		failoverPriority(st.Settings.Tags))
 }
 

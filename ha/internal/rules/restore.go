@@ -9,8 +9,8 @@ import (
 )
 
 // restoreRules let the leader switch the cluster to the restored backup that tanistctl restore has
-// prepared (safety 21). Each member then replaces its own data directory, and the members elect a
-// new leader.
+// prepared (safety 21). Each member then replaces its own data directory, and an election
+// follows.
 var restoreRules = []Rule{
 	{"restore.stop", unlessPaused, restoreStop},
 	{"restore.commit", unlessPaused, restoreCommit},

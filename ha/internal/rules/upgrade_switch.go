@@ -11,9 +11,10 @@ import (
 )
 
 // upgradeRules carry out tanistctl upgrade and its rollback (safety 22). The leader stops its
-// server and runs pg_upgrade. Each standby builds a new data directory from hard links to its own
-// table files, and the leader records the result in the DCS. Each member then switches to its new
-// data directory, and the rule vacant.upgraded starts the new version.
+// server and runs pg_upgrade. Each standby, except one that is kept for a rollback, builds a new
+// data directory from hard links to its own table files. The leader records the result in the DCS.
+// Each member then switches to its new data directory, and the rule vacant.upgraded starts the new
+// version.
 var upgradeRules = []Rule{
 	{"upgrade.refuse", evenPaused, upgradeRefuse},
 	{"upgrade.working", evenPaused, upgradeWorking},

@@ -23,8 +23,8 @@ var backupEntries = []Entry{{
 		"--repo",
 }, {
 	Kind: "archive-off", Severity: info,
-	Meaning: "The cluster does not archive its WAL, so point-in-time recovery (PITR) is not possible. Only `doctor` " +
-		"reports this.",
+	Meaning: "The cluster does not archive its WAL, so point-in-time recovery (PITR) is not possible unless " +
+		"another tool streams the WAL. Only `doctor` reports this.",
 	Remedy: "run tanistctl backup --setup, unless another tool streams the WAL",
 }, {
 	Kind: "backup-expiry-held", Severity: info, InStore: true,

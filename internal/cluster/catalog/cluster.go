@@ -78,8 +78,9 @@ var clusterEntries = []Entry{{
 	Remedy: "fix the problem that the message names; do not stop any member until then",
 }, {
 	Kind: "early-commits", Severity: warning,
-	Meaning: "The cluster is in synchronous mode, but a role, database, session or subscription has lowered " +
-		"`synchronous_commit`. Its commits are acknowledged before a standby has them, and can be lost in a failover.",
+	Meaning: "The cluster is in synchronous mode, but `synchronous_commit` is lowered in the server's " +
+		"configuration, or for a role, database, session or subscription. The affected commits are acknowledged " +
+		"before a standby has them, and can be lost in a failover.",
 	Remedy: "set synchronous_commit to on where the message says, unless you can afford to lose these commits; for " +
 		"a subscription, run ALTER SUBSCRIPTION ... SET (synchronous_commit = on) in its database",
 }, {

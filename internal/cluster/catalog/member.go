@@ -75,8 +75,8 @@ var memberEntries = []Entry{{
 	Message: "a restart is pending",
 }, {
 	Kind: "unfenced", Severity: warning, RestatedAs: "unfenced",
-	Meaning: "The member runs without a guard, so nothing stops its primary if the agent dies or hangs. That can " +
-		"cause split brain.",
+	Meaning: "The member runs without a guard, so only a watchdog could stop its primary if the agent dies or " +
+		"hangs. That can cause split brain.",
 	Remedy: "run the agent without --unfenced",
 	Message: "NAME is unfenced: if its agent dies or hangs, its server stays writable after another one is " +
 		"promoted",
