@@ -185,9 +185,10 @@ var (
 var (
 	exemptEndedSession = newExemption("spared-session-ended-early", "A1",
 		"in a store that records no renewals, until the leader has noticed, and its server is down")
-	exemptUnguarded   = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
-	exemptResuming    = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
-	exemptNewAgents   = newExemption("spared-restore-of-store", "A8", "while an agent is down, or has not read the store")
+	exemptUnguarded = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
+	exemptResuming  = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
+	exemptNewAgents = newExemption("spared-restore-of-store", "A8",
+		"while an agent is down, or has not read the store")
 	exemptCleanOutage = newExemption("spared-clean-outage", "C13",
 		"a fault that was drawn for maintenance mode, while the store alone is meant to fail")
 	exemptLastCopy = newExemption("spared-last-copy", "C17",

@@ -81,7 +81,8 @@ func (w *World) startMaintenance() {
 	during := func(f func(d time.Duration)) {
 		w.clock.After(w.randDuration(0, lasts), func() {
 			// Another pause may have ended this one early, so a clean outage may have begun.
-			if w.faultsActive && !w.isLeavingMaintenance() && !(w.mustOutageStayClean() && w.exempt(exemptCleanOutage)) {
+			if w.faultsActive && !w.isLeavingMaintenance() &&
+				!(w.mustOutageStayClean() && w.exempt(exemptCleanOutage)) {
 				f(w.randDuration(time.Second, lasts))
 			}
 		})

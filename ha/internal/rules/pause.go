@@ -53,8 +53,8 @@ func pauseOldFence(now time.Time, v *state.View) Verdict {
 }
 
 // pauseFence disarms the fence: in maintenance mode the server keeps running without its agent and
-// without the DCS. After the end time of the mode, the fence stays armed only while the DCS answers,
-// or if the write that ends the mode has been sent.
+// without the DCS. After the end time of the mode, the fence stays armed only while the DCS
+// answers, or if the write that ends the mode has been sent.
 func pauseFence(now time.Time, v *state.View) Verdict {
 	if !v.Self.Fenced || !v.Fence.Armed {
 		return pass("no fence is armed")
