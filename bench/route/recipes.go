@@ -62,7 +62,7 @@ func parseRecipeOptions(args []string, errOut io.Writer) (o recipeOptions, err e
 // switchover and at a lost host, and prints a table. It then repeats that for one recipe at a time,
 // with a crowd of clients that time out and retry.
 //
-//	go run ./bench recipes [-switchovers 10] [-lost-hosts 3] [-ttl 5] [-crowd 500] [-other-tanistctl PATH]
+//	go run ./bench recipes [-switchovers 10] [-lost-hosts 3] [-ttl 5] [-crowd 500]
 //
 // All recipes run side by side on one cluster of three nodes, with real PostgreSQL and etcd. It
 // needs root. The exit code is 1 if clients do not find the next primary, or if a statement fails
