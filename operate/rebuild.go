@@ -99,7 +99,7 @@ func (c *Cluster) restoreOrReuse(
 	earlier, err := c.askRestore(ctx, m, http.MethodGet, "?inventory=1", nil)
 	if err == nil && request.IsSatisfiedBy(earlier.Result) && slices.Contains(earlier.Inventory.Prepared, earlier.ID) {
 		report.printf(Step, m.Name, "%s: using the data that the last attempt has restored", m.Name)
-		return &memberRestore{member: m, id: earlier.ID, status: earlier}, nil
+		return &memberRestore{member: m, id: earlier.ID, status: earlier, isReused: true}, nil
 	}
 	if err == nil {
 		_, err = c.askRestore(ctx, m, http.MethodDelete, "", nil)

@@ -31,6 +31,7 @@ type memberRestore struct {
 	status     restore.Status
 	answeredAt time.Time
 	reportedAt time.Time
+	isReused   bool
 }
 
 func (c *Cluster) beginRestore(ctx context.Context, m dcs.Member, r restore.Request) (*memberRestore, error) {

@@ -53,13 +53,15 @@ type RestoredCopy struct {
 	Conninfo   string   // connects to a copy that was kept, on the member's host
 	// ToolWarnings are those of the backup tool, of restore_command and of the copy's server.
 	ToolWarnings []string
+	// Reused means that an earlier call of [Cluster.Rebuild] has restored these data.
+	Reused bool
 }
 
 func copyOf(r *memberRestore) RestoredCopy {
 	got := r.status.Result
 	return RestoredCopy{
 		Member: r.member.Name, LastCommit: got.LastCommit, End: got.End, Took: got.Took, Checks: got.Checks,
-		Warnings: got.Warnings, Conninfo: got.Conninfo, ToolWarnings: got.ToolWarnings,
+		Warnings: got.Warnings, Conninfo: got.Conninfo, ToolWarnings: got.ToolWarnings, Reused: r.isReused,
 	}
 }
 

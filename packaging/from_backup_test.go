@@ -45,11 +45,23 @@ func (h *host) repositoryState() string {
 // wantNoRestore checks that the command fails for that reason, and leaves no data.
 func (h *host) wantNoRestore(command, reason string) {
 	h.t.Helper()
+	h.wantFailure(command, reason)
+	h.run(`test -z "$(find /var/lib/postgresql/batman* -name PG_VERSION)"`)
+}
+
+// wantKeptCopy demands a failure after which the restored data wait beside an empty data directory.
+func (h *host) wantKeptCopy(command, reason string) {
+	h.t.Helper()
+	h.wantFailure(command, reason)
+	h.run("cd /var/lib/postgresql; test ! -e batman/PG_VERSION && test -e batman.restored-*/PG_VERSION")
+}
+
+func (h *host) wantFailure(command, reason string) {
+	h.t.Helper()
 	out, err := h.command(command).CombinedOutput()
 	if h.t.Logf("%s", out); err == nil || !strings.Contains(string(out), reason) {
 		h.t.Fatalf("want %q, got %v", reason, err)
 	}
-	h.run(`test -z "$(find /var/lib/postgresql/batman* -name PG_VERSION)"`)
 }
 
 // TestFromBackupRefusals ends with a recovery of all rows, on the host that was refused.
@@ -81,7 +93,7 @@ func TestFromBackupRefusals(t *testing.T) {
 		"the backup needs")
 	h.run("mount -o remount,size=2g /var/lib/postgresql")
 	h.wantNoRestore(initCommand, "with other options")
-	h.wantNoRestore(recovery+" --force", "a former member still answers at 10.0.0.1:5432")
+	h.wantKeptCopy(recovery+" --force", "a former member still answers at 10.0.0.1:5432")
 	old.run("systemd-run --uid postgres sh -c 'while psql -c \"select txid_current()\"; do sleep 1; done'")
 	h.wantNoRestore(recovery+" --force --assume-stopped 10.0.0.1", "the former cluster is still archiving")
 

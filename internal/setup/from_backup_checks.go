@@ -110,12 +110,16 @@ func (r *rebuilder) watchArchive(ctx context.Context, cfg *config.Config, end co
 }
 
 // awaitQuietArchive lets archive_timeout pass since the last segment. A restore can be faster than
-// a living cluster archives.
-func (r *rebuilder) awaitQuietArchive(ctx context.Context, cfg *config.Config, settings []byte) error {
+// a living cluster archives. Reused data take no time at all, so all of that time is awaited.
+func (r *rebuilder) awaitQuietArchive(ctx context.Context, cfg *config.Config, settings []byte, isReused bool) error {
 	seconds, _ := postgres.ParseInt(document.ClusterParameters(settings, "parameters")["archive_timeout"], "s")
 	interval := min(time.Duration(seconds)*time.Second, longestQuiet) + quietMargin
-	if left := interval - max(time.Since(r.found.LastWrite), 0); left > 0 && !r.Copy {
-		r.printf("  watching the archive for %v, because it was written a moment ago", left.Round(time.Second))
+	left, reason := interval-max(time.Since(r.found.LastWrite), 0), "because it was written a moment ago"
+	if isReused {
+		left, reason = interval, "to see whether the former cluster is still running"
+	}
+	if left > 0 && !r.Copy {
+		r.printf("  watching the archive for %v, %s", left.Round(time.Second), reason)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

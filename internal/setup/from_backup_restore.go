@@ -69,7 +69,7 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 	defer stopWatching()
 	o.Confirm = func(data operate.RestoredCopy, settings []byte) error {
 		stopWatching()
-		if err := r.awaitQuietArchive(ctx, w.cfg, settings); err != nil {
+		if err := r.awaitQuietArchive(ctx, w.cfg, settings, data.Reused); err != nil {
 			return err
 		}
 		r.show(data, settings)
