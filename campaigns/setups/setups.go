@@ -8,6 +8,7 @@
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it
 //	make setups BENCH=-list                              the traits, the operations and the plan
 //	make soak HOURS=6 SEED=1                             one cluster that grows old (setups soak)
+//	make matrix SAMPLE=20 SEED=1                         cells of the matrices (setups matrix)
 //
 // The exit status is 1 if a set-up has failed, and 2 if nothing can be concluded.
 package setups
@@ -31,6 +32,9 @@ var errFailed = errors.New("a set-up has failed")
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if len(args) > 0 && args[0] == "soak" {
 		return runSoak(ctx, args[1:], out, errOut)
+	}
+	if len(args) > 0 && args[0] == "matrix" {
+		return runMatrix(ctx, args[1:], out, errOut)
 	}
 	o, err := parseOptions(args, errOut)
 	if err != nil {

@@ -31,11 +31,20 @@ HOURS ?= 6
 SOAK_BINS = $(or $(subst :, ,$(PG_BINS)),$(FORMAT_BINS))
 SOAK_TOOLS ?= /opt/tanist-tests/newest-tools/bin
 SOAK_RELEASE = $(if $(PROGRAMS),,bin/release/$(lastword $(RELEASE)))
-soak: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOAK_RELEASE:%=%/tanist)
+SOAK_RUN = PG_BINS=$(subst $() ,:,$(SOAK_BINS)) $(GORUN) ./campaigns setups $@ -seed $(SEED) -dir $(OUT)/$@ \
+	-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -release '$(SOAK_RELEASE)' \
+	-surroundings '$(SURROUNDINGS)'
+soak: soak-needs
+	$(SOAK_RUN) -for $(HOURS)h -rounds '$(ROUNDS)' $(BENCH)
+
+## each awkward state meets each event, and each call fails once; root, 16 hours (SAMPLE=20 CELLS=frozen SHARE=1/7)
+# PROGRAMS and SURROUNDINGS work as for the soak. BENCH=-list names the cells.
+matrix: PARALLEL = 3
+matrix: soak-needs
+	$(SOAK_RUN) -cells '$(CELLS)' -sample $(or $(SAMPLE),0) -share '$(SHARE)' -parallel $(PARALLEL) $(BENCH)
+
+soak-needs: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOAK_RELEASE:%=%/tanist)
 	@scripts/install-packages soak
-	PG_BINS=$(subst $() ,:,$(SOAK_BINS)) $(GORUN) ./campaigns setups soak -for $(HOURS)h -seed $(SEED) -dir $(OUT)/soak \
-		-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -release '$(SOAK_RELEASE)' \
-		-rounds '$(ROUNDS)' -surroundings '$(SURROUNDINGS)' $(BENCH)
 
 ## all hosts are lost at random moments, and each rebuild must have what pgBackRest alone restores; root (TIMES=5)
 # Each time is four rounds of the soak, whose variables apply.

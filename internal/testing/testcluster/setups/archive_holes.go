@@ -18,17 +18,17 @@ const (
 // checkArchive requires each file that a recovery needs, from the first segment to the one that is
 // switched after each operation. pattern turns a file's name into a glob below the archive's
 // folder.
-func (s *setup) checkArchive(pattern func(name string) string) {
+func (s *Setup) checkArchive(pattern func(name string) string) {
 	var needed []string
 	s.eachOperation(nil, func(ctx context.Context) error {
-		return s.await(ctx, "the primary to end its WAL segment", func(ctx context.Context) (err error) {
-			needed, err = s.primary().filesToRecover(ctx)
+		return s.Await(ctx, "the primary to end its WAL segment", func(ctx context.Context) (err error) {
+			needed, err = s.Primary().filesToRecover(ctx)
 			return err
 		})
 	})
 	s.check(Healed, "the archive to have no hole", func(context.Context) error {
 		for _, name := range needed {
-			found, _ := filepath.Glob(filepath.Join(s.archiveDir(), pattern(name))) // it is well formed
+			found, _ := filepath.Glob(filepath.Join(s.ArchiveDir(), pattern(name))) // it is well formed
 			if len(found) == 0 {
 				return fmt.Errorf("%s is missing", name)
 			}
@@ -36,8 +36,8 @@ func (s *setup) checkArchive(pattern func(name string) string) {
 		return nil
 	})
 	// A former leader is restarted to put its unarchived files aside (follow.archive).
-	s.allowRestarts(func(m *member) int {
-		if m == s.turn.lostHost {
+	s.allowRestarts(func(m *Member) int {
+		if m == s.Turn.LostHost {
 			return 1
 		}
 		return 0
@@ -45,12 +45,12 @@ func (s *setup) checkArchive(pattern func(name string) string) {
 }
 
 // filesToRecover ends the current segment, and lists the files that lead to it.
-func (m *member) filesToRecover(ctx context.Context) ([]string, error) {
-	last, err := m.queryValue(ctx, "select pg_walfile_name(pg_switch_wal() - 1)")
+func (m *Member) filesToRecover(ctx context.Context) ([]string, error) {
+	last, err := m.QueryValue(ctx, "select pg_walfile_name(pg_switch_wal() - 1)")
 	if err != nil {
 		return nil, err
 	}
-	history, err := m.queryValue(ctx,
+	history, err := m.QueryValue(ctx,
 		"select coalesce(pg_read_file('pg_wal/%s.history', 0, 1000000, true), '')", last[:8])
 	if err != nil {
 		return nil, err

@@ -20,16 +20,16 @@ const (
 )
 
 // newSetup applies the traits to a plain cluster. Nothing runs yet.
-func newSetup(m Machine, traits []Trait) *setup {
-	s := &setup{machine: m, postgres: m.Postgres[0], traits: traitNames(traits), nameFormat: "%s"}
-	s.options = testcluster.Options{Programs: m.Programs, Scope: "demo"}
+func newSetup(m Machine, traits []Trait) *Setup {
+	s := &Setup{Machine: m, Postgres: m.Postgres[0], Traits: traitNames(traits), nameFormat: "%s"}
+	s.ClusterOptions = testcluster.Options{Programs: m.Programs, Scope: "demo"}
 	// With hosts of their own, the rules for localhost that initdb writes admit nobody else.
 	if needsRoot(m) == nil {
-		s.options.Layout = testcluster.Namespaces
+		s.ClusterOptions.Layout = testcluster.Namespaces
 	}
-	s.settings = map[string]any{"ttl": 12, "loop_wait": 1, "retry_timeout": 5}
-	s.set("tanist.minimum_ttl", 12)
-	s.set("postgresql.use_pg_rewind", true)
+	s.Settings = map[string]any{"ttl": 12, "loop_wait": 1, "retry_timeout": 5}
+	s.Set("tanist.minimum_ttl", 12)
+	s.Set("postgresql.use_pg_rewind", true)
 	s.setParameter("max_replication_slots", 20)
 	s.setParameter("max_wal_senders", 20)
 	s.hbaRules = []string{
@@ -39,24 +39,24 @@ func newSetup(m Machine, traits []Trait) *setup {
 	}
 	s.allowBaseDiagnoses()
 	for i := range plainMembers {
-		s.addMember(fmt.Sprintf("plain%d", i+1), nil)
+		s.AddMember(fmt.Sprintf("plain%d", i+1), nil)
 	}
 	for _, t := range traits {
-		t.apply(s)
+		t.Apply(s)
 	}
-	if len(s.members) < minMembers {
-		s.addMember("third", nil)
+	if len(s.Members) < minMembers {
+		s.AddMember("third", nil)
 	}
 	return s
 }
 
 // build starts the store, and prepares the hosts.
-func (s *setup) build(ctx context.Context) (err error) {
-	s.options.Nodes, s.options.PGBin = len(s.hosts()), s.postgres.BinDir
-	if next := s.nextPostgres(); next.BinDir != "" { // for majorUpgrade, wherever that version is installed
-		s.options.Env = append(s.options.Env, "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin:"+next.BinDir)
+func (s *Setup) build(ctx context.Context) (err error) {
+	s.ClusterOptions.Nodes, s.ClusterOptions.PGBin = len(s.hosts()), s.Postgres.BinDir
+	if next := s.NextPostgres(); next.BinDir != "" { // for majorUpgrade, wherever that version is installed
+		s.ClusterOptions.Env = append(s.ClusterOptions.Env, "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin:"+next.BinDir)
 	}
-	if s.Cluster, err = testcluster.New(ctx, s.options); err != nil {
+	if s.Cluster, err = testcluster.New(ctx, s.ClusterOptions); err != nil {
 		return err
 	}
 	for i, m := range s.hosts() {
@@ -72,38 +72,38 @@ func (s *setup) build(ctx context.Context) (err error) {
 }
 
 // prepare writes the member's file, and lets the traits prepare its host.
-func (s *setup) prepare(m *member) (err error) {
+func (s *Setup) prepare(m *Member) (err error) {
 	parent, err := m.MakeDir("srv", 0o755)
 	if err != nil {
 		return err
 	}
 	m.DataDir = filepath.Join(parent, "data")
 	m.dataDir = m.DataDir
-	if m.config, err = testcluster.BaseConfig(s.Cluster, m.Node); err != nil {
+	if m.Config, err = testcluster.BaseConfig(s.Cluster, m.Node); err != nil {
 		return err
 	}
-	m.set("bootstrap.dcs", maps.Clone(s.settings))
-	m.set("bootstrap.pg_hba", s.hbaRules)
-	m.set("postgresql.basebackup", []any{map[string]any{"checkpoint": "fast"}})
+	m.Set("bootstrap.dcs", maps.Clone(s.Settings))
+	m.Set("bootstrap.pg_hba", s.hbaRules)
+	m.Set("postgresql.basebackup", []any{map[string]any{"checkpoint": "fast"}})
 	if m.tags != nil {
-		m.set("tags", m.tags)
+		m.Set("tags", m.tags)
 	}
 	// The judge counts the starts of the server in its own log, whichever program has started it.
-	m.set("postgresql.parameters.logging_collector", "on")
-	m.set("postgresql.parameters.log_directory", m.Dir)
-	m.set("postgresql.parameters.log_filename", filepath.Base(m.serverLog()))
-	for _, prepare := range s.onHost {
+	m.Set("postgresql.parameters.logging_collector", "on")
+	m.Set("postgresql.parameters.log_directory", m.Dir)
+	m.Set("postgresql.parameters.log_filename", filepath.Base(m.serverLog()))
+	for _, prepare := range s.OnHost {
 		if err := prepare(m); err != nil {
 			return err
 		}
 	}
-	m.set("postgresql.data_dir", m.dataDir)
-	return m.WriteConfig(m.config)
+	m.Set("postgresql.data_dir", m.dataDir)
+	return m.WriteConfig(m.Config)
 }
 
 // start starts all members but the last, lets the traits make what they need, and starts the
 // clients.
-func (s *setup) start(ctx context.Context) (err error) {
+func (s *Setup) start(ctx context.Context) (err error) {
 	first := s.hosts()[:len(s.hosts())-1]
 	for i, m := range first {
 		if s.predecessor != nil && m != s.source {
@@ -116,30 +116,30 @@ func (s *setup) start(ctx context.Context) (err error) {
 		}
 		// The first host makes the data, unless it needs the others for a store.
 		if i == 0 && s.Kind != testcluster.EmbedEtcdStore {
-			if err := s.await(ctx, "the first primary", m.isPrimary); err != nil {
+			if err := s.Await(ctx, "the first primary", m.isPrimary); err != nil {
 				return err
 			}
 		}
 	}
 	if s.Kind == testcluster.EmbedEtcdStore {
-		if err := s.members[len(s.members)-1].createStore(ctx); err != nil {
+		if err := s.Members[len(s.Members)-1].createStore(ctx); err != nil {
 			return err
 		}
 	}
-	s.turn = &turn{}
-	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
+	s.Turn = &Turn{}
+	if s.Turn.Leader, err = s.awaitLeader(ctx, nil); err != nil {
 		return err
 	}
-	if err := runSteps(ctx, s.awaitStreaming, s.startClients); err != nil {
+	if err := RunSteps(ctx, s.awaitStreaming, s.startClients); err != nil {
 		return err
 	}
-	return runSteps(ctx, s.onStart...)
+	return RunSteps(ctx, s.onStart...)
 }
 
 // createStore runs the agent until the embedded etcd exists, which needs all of its first members.
 // The agent can get no data meanwhile, so that it joins later as in any other set-up.
-func (m *member) createStore(ctx context.Context) error {
-	config := maps.Clone(m.config)
+func (m *Member) createStore(ctx context.Context) error {
+	config := maps.Clone(m.Config)
 	config["tags"] = map[string]any{"nofailover": true} // it does not bootstrap
 	postgresql := maps.Clone(config["postgresql"].(map[string]any))
 	postgresql["create_replica_methods"], postgresql["none"] = []string{"none"}, map[string]any{"command": "false"}
@@ -147,29 +147,29 @@ func (m *member) createStore(ctx context.Context) error {
 	if err := errors.Join(m.WriteConfig(config), m.start(ctx)); err != nil {
 		return err
 	}
-	err := m.s.await(ctx, "the embedded etcd", func(ctx context.Context) error {
-		if !m.respondsOK(ctx, "/liveness") {
+	err := m.Setup.Await(ctx, "the embedded etcd", func(ctx context.Context) error {
+		if !m.RespondsOK(ctx, "/liveness") {
 			return fmt.Errorf("%s does not answer", m.Name)
 		}
 		if !strings.Contains(m.Log(), "takes part in its cluster") { // the others have a quorum without it
 			return fmt.Errorf("the etcd member of %s has not joined", m.Name)
 		}
-		_, err := m.s.Store.Get(ctx, "health")
+		_, err := m.Setup.Store.Get(ctx, "health")
 		return err
 	})
-	return errors.Join(err, m.stop(ctx), m.WriteConfig(m.config))
+	return errors.Join(err, m.stop(ctx), m.WriteConfig(m.Config))
 }
 
-func (m *member) isPrimary(ctx context.Context) error {
-	if !m.respondsOK(ctx, "/primary") {
+func (m *Member) isPrimary(ctx context.Context) error {
+	if !m.RespondsOK(ctx, "/primary") {
 		return fmt.Errorf("%s does not answer /primary with 200", m.Name)
 	}
 	return nil
 }
 
 // close ends everything. With a folder, it first saves the logs and configuration files there.
-func (s *setup) close(logs string) error {
-	for _, f := range s.cleanUp {
+func (s *Setup) close(logs string) error {
+	for _, f := range s.CleanUp {
 		f()
 	}
 	if s.Cluster == nil {

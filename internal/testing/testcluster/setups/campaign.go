@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
 )
 
 // Campaign plays set-ups until every pair of its traits has met every operation.
@@ -48,7 +50,7 @@ func (c Campaign) Run(ctx context.Context) (Result, error) {
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return Result{}, err
 	}
-	entries, err := readJournal[journalEntry](journal)
+	entries, err := jsonl.Read[journalEntry](journal)
 	if err != nil {
 		return Result{}, err
 	}
@@ -77,7 +79,7 @@ func (c Campaign) Run(ctx context.Context) (Result, error) {
 			entries = append(entries, *o.entry)
 			c.updatePlan(p, *o.entry)
 			c.printProgress(*o.entry, len(p.uncoveredPairs()))
-			o.err = appendJournal(journal, *o.entry)
+			o.err = jsonl.Append(journal, *o.entry)
 		}
 		if o.err != nil {
 			cancel(fmt.Errorf("%s: %w", o.script, o.err))
@@ -152,7 +154,7 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 // isFindingInJournal reports whether the journal has a finding with some of these traits, at the
 // same operation.
 func isFindingInJournal(journal string, f Finding) bool {
-	entries, _ := readJournal[journalEntry](journal) // a line that is being written only costs another try
+	entries, _ := jsonl.Read[journalEntry](journal) // a line that is being written only costs another try
 	return slices.ContainsFunc(entries, func(e journalEntry) bool {
 		known := e.Finding
 		return known != nil && known.appliesTo(f.Script.Traits) && known.Failure.Operation == f.Failure.Operation

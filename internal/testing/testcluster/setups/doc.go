@@ -23,18 +23,5 @@
 // A new feature joins by one entry in a file traits_*.go. Its apply function changes the members'
 // configuration, and may add checks of its own and declare exemptions from the judge's points.
 //
-// A [Soak] (soak*.go) adds a past and accidents. One cluster from init and join, on hosts that can
-// lose power, lives through rounds for hours. A round is a task from the guides under the load of
-// applications, and in every other one a fault strikes at a drawn line of a command's output. Its
-// judge does not count restarts or warnings in logs, which faults cause. It requires instead:
-//
-//   - All members have equal contents, and pg_amcheck is clean.
-//   - The repository alone restores all archived rows, and no backup expires early.
-//   - Nothing grows. Restarts hide leaks, so a second cluster runs without operations and faults.
-//   - If doctor warns of nothing, a failover works for the clients, also to a host that differs.
-//   - While clients cannot write, list has a critical finding about writes. A long fault is not
-//     repaired before they can write, or list has that finding.
-//   - Everyday tasks stop one server at a time, and no WAL leaves its volume.
-//
-// The command is campaigns/setups (make setups, make soak).
+// Package soak builds on [Setup] and [Member]. The command is campaigns/setups (make setups).
 package setups

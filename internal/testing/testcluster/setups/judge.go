@@ -35,7 +35,7 @@ const (
 )
 
 // judge returns the first point that does not hold, with the reason.
-func (s *setup) judge(ctx context.Context) (Point, error) {
+func (s *Setup) judge(ctx context.Context) (Point, error) {
 	if err := s.awaitHealed(ctx); err != nil {
 		return Healed, err
 	}
@@ -45,32 +45,32 @@ func (s *setup) judge(ctx context.Context) (Point, error) {
 	if err := s.awaitChecks(ctx, Rows); err != nil {
 		return Rows, err
 	}
-	if err := runSteps(ctx, s.awaitNoNotice, s.judgeLogs); err != nil {
+	if err := RunSteps(ctx, s.awaitNoNotice, s.judgeLogs); err != nil {
 		return Answered, err
 	}
 	return Undisturbed, s.judgeRestarts()
 }
 
 // awaitHealed waits until clients commit, and all that follows the primary has caught up.
-func (s *setup) awaitHealed(ctx context.Context) error {
-	return runSteps(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
+func (s *Setup) awaitHealed(ctx context.Context) error {
+	return RunSteps(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
 		if err := s.awaitChecks(ctx, Healed); err != nil {
 			return err
 		}
 		// A standby may have been restarted meanwhile for a copy of a slot, and have left /sync.
-		if err := s.awaitStreaming(ctx); err != nil || !s.synchronous {
+		if err := s.awaitStreaming(ctx); err != nil || !s.Synchronous {
 			return err
 		}
-		return s.await(ctx, "a synchronous standby again", s.hasSynchronousStandby)
+		return s.Await(ctx, "a synchronous standby again", s.hasSynchronousStandby)
 	})
 }
 
-func (s *setup) awaitChecks(ctx context.Context, point Point) error {
+func (s *Setup) awaitChecks(ctx context.Context, point Point) error {
 	for _, c := range s.checks {
 		if c.point != point {
 			continue
 		}
-		if err := s.await(ctx, c.what, c.holds); err != nil {
+		if err := s.Await(ctx, c.what, c.holds); err != nil {
 			return err
 		}
 	}
@@ -79,59 +79,59 @@ func (s *setup) awaitChecks(ctx context.Context, point Point) error {
 
 // awaitStreaming sets a mark in the WAL, and waits until each member whose agent runs has reached
 // it.
-func (s *setup) awaitStreaming(ctx context.Context) error {
-	err := s.await(ctx, "a client to log in on the primary", func(ctx context.Context) (err error) {
-		s.turn.targetLSN, err = s.primary().queryValue(ctx, "select pg_current_wal_flush_lsn()::text")
+func (s *Setup) awaitStreaming(ctx context.Context) error {
+	err := s.Await(ctx, "a client to log in on the primary", func(ctx context.Context) (err error) {
+		s.Turn.TargetLSN, err = s.Primary().QueryValue(ctx, "select pg_current_wal_flush_lsn()::text")
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	for _, m := range s.members {
-		if !m.Running() || m == s.primary() {
+	for _, m := range s.Members {
+		if !m.Running() || m == s.Primary() {
 			continue
 		}
-		if err := s.await(ctx, m.Name+" to stream", m.checkStreaming); err != nil {
+		if err := s.Await(ctx, m.Name+" to stream", m.CheckStreaming); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *member) checkStreaming(ctx context.Context) error {
+func (m *Member) CheckStreaming(ctx context.Context) error {
 	if m.delayed { // after a restart or a change of the leader, it streams only an hour later
-		return m.expectValue(ctx, "true", "select pg_is_in_recovery()")
+		return m.ExpectValue(ctx, "true", "select pg_is_in_recovery()")
 	}
-	from := m.s.turn.leader
+	from := m.Setup.Turn.Leader
 	switch {
 	case m == from:
-		from = m.s.source
-	case m.upstream != nil && m.upstream.Running():
-		from = m.upstream
+		from = m.Setup.source
+	case m.Upstream != nil && m.Upstream.Running():
+		from = m.Upstream
 	}
-	return m.expectValue(ctx, "streaming from "+from.Host+", caught up: true", `
+	return m.ExpectValue(ctx, "streaming from "+from.Host+", caught up: true", `
 		select format('%%s from %%s, caught up: %%s', status, sender_host, (pg_last_wal_replay_lsn() >= '%s')::text)
-		from pg_stat_wal_receiver`, m.s.turn.targetLSN)
+		from pg_stat_wal_receiver`, m.Setup.Turn.TargetLSN)
 }
 
 // judgeRestarts compares what was done to each member with what the operation needs.
-func (s *setup) judgeRestarts() error {
+func (s *Setup) judgeRestarts() error {
 	var errs []error
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		replaced, errReplaced := m.wasRecloned()
 		rewound, errRewound := m.wasRewound()
 		starts, errStarts := m.startsInTurn()
 		errs = append(errs, errReplaced, errRewound, errStarts)
-		allowed := s.turn.allowedStarts[m]
-		for _, more := range s.exempt.restarts {
+		allowed := s.Turn.allowedStarts[m]
+		for _, more := range s.Exempt.restarts {
 			allowed += more(m)
 		}
 		switch {
-		case replaced && m != s.turn.cloned && s.turn.discards == nil:
+		case replaced && m != s.Turn.cloned && s.Turn.Discards == nil:
 			errs = append(errs, fmt.Errorf("%s got a new copy", m.Name))
-		case rewound && !replaced && !s.turn.mayRewind(m):
+		case rewound && !replaced && !s.Turn.mayRewind(m):
 			errs = append(errs, fmt.Errorf("%s was rewound", m.Name))
-		case starts > allowed && !s.turn.hadPredecessor:
+		case starts > allowed && !s.Turn.hadPredecessor:
 			errs = append(errs, fmt.Errorf("the server of %s was started %d times; %d may be needed",
 				m.Name, starts, allowed))
 		}
@@ -147,13 +147,13 @@ var noticeLine = regexp.MustCompile(`(?m)^ (?:(?:Warning|Critical): .*|` +
 var noticeKind = regexp.MustCompile(`\[([a-z-]+)[^][]*\]$`)
 
 // notices are those findings.
-func (s *setup) notices(ctx context.Context) ([]string, error) {
-	out, err := s.ctl(ctx, "list")
+func (s *Setup) notices(ctx context.Context) ([]string, error) {
+	out, err := s.RunCtl(ctx, "list")
 	return noticeLine.FindAllString(out, -1), err
 }
 
 // unlessNoticeMentions returns problem, or nil if a notice of list contains the word.
-func (s *setup) unlessNoticeMentions(ctx context.Context, problem error, word string) error {
+func (s *Setup) unlessNoticeMentions(ctx context.Context, problem error, word string) error {
 	notices, err := s.notices(ctx)
 	if slices.ContainsFunc(notices, func(n string) bool { return strings.Contains(n, word) }) {
 		return nil
@@ -163,23 +163,23 @@ func (s *setup) unlessNoticeMentions(ctx context.Context, problem error, word st
 
 // awaitCommitsOrNotice is for a cluster that lacks a member: commits continue, or list explains why
 // not.
-func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
-	committed := s.ledger.CommitAfter(s.ledger.Since())
-	return s.await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
+func (s *Setup) awaitCommitsOrNotice(ctx context.Context) error {
+	committed := s.Ledger.CommitAfter(s.Ledger.Since())
+	return s.Await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
 		if err := committed(ctx); err != nil {
 			err = s.unlessNoticeMentions(ctx, err, "commits")
-			s.turn.expectsWarnings = s.turn.expectsWarnings || err == nil
+			s.Turn.expectsWarnings = s.Turn.expectsWarnings || err == nil
 			return err
 		}
 		return nil
 	})
 }
 
-func (s *setup) awaitNoNotice(ctx context.Context) error {
-	return s.await(ctx, "list to show no notice", func(ctx context.Context) error {
+func (s *Setup) awaitNoNotice(ctx context.Context) error {
+	return s.Await(ctx, "list to show no notice", func(ctx context.Context) error {
 		notices, err := s.notices(ctx)
 		for _, line := range notices {
-			if m := noticeKind.FindStringSubmatch(line); m == nil || !s.exempt.allowsNotice(finding.Kind(m[1]), line) {
+			if m := noticeKind.FindStringSubmatch(line); m == nil || !s.Exempt.AllowsNotice(finding.Kind(m[1]), line) {
 				err = errors.Join(err, errors.New(line))
 			}
 		}
@@ -188,16 +188,16 @@ func (s *setup) awaitNoNotice(ctx context.Context) error {
 }
 
 // judgeLogs looks for lines above INFO, unless something was broken on purpose.
-func (s *setup) judgeLogs(context.Context) error {
-	if s.turn.expectsWarnings || s.turn.hadPredecessor {
+func (s *Setup) judgeLogs(context.Context) error {
+	if s.Turn.expectsWarnings || s.Turn.hadPredecessor {
 		return nil
 	}
 	var also []warnings.Kind
-	if s.turn.number == 1 { // an embedded etcd has missed the member that joins
+	if s.Turn.Number == 1 { // an embedded etcd has missed the member that joins
 		also = append(also, "component=etcd")
 	}
-	for _, m := range s.members {
-		if lines := s.exempt.warnings.Unexpected(m.Log()[s.turn.before[m].logLength:], also...); len(lines) > 0 {
+	for _, m := range s.Members {
+		if lines := s.Exempt.warnings.Unexpected(m.Log()[s.Turn.before[m].logLength:], also...); len(lines) > 0 {
 			return fmt.Errorf("%s has logged: %s", m.Name, lines[0])
 		}
 	}

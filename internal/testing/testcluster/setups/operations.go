@@ -27,35 +27,35 @@ type Operation struct {
 // turns are the parts of an operation. Each is judged.
 type turns []action
 
-type action func(*setup, context.Context) error
+type action func(*Setup, context.Context) error
 
 // Operations lists all operations. The join comes first; the others work in any order.
 func Operations() []Operation {
 	return []Operation{
-		{"join", "the last member is cloned", turns{(*setup).join}},
-		{"switchover", "to a standby, and back", turns{(*setup).switchoverAway, (*setup).switchoverBack}},
-		{"stop", "the leader's agent is stopped in order, and started later", turns{(*setup).orderlyStop}},
-		{"crash", "the leader's postmaster is killed", turns{(*setup).crash}},
-		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*setup).loseHost}},
-		{"restart-agents", "each agent is killed; the leader's also runs reexec", turns{(*setup).restartAgents}},
-		{"restart", "the leader's server is restarted in place", turns{(*setup).restartLeader}},
-		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
-		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
-		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
-		{"remove-member", "a standby is removed for good, and then added again", turns{(*setup).removeMember}},
+		{"join", "the last member is cloned", turns{(*Setup).join}},
+		{"switchover", "to a standby, and back", turns{(*Setup).switchoverAway, (*Setup).switchoverBack}},
+		{"stop", "the leader's agent is stopped in order, and started later", turns{(*Setup).orderlyStop}},
+		{"crash", "the leader's postmaster is killed", turns{(*Setup).crash}},
+		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*Setup).loseHost}},
+		{"restart-agents", "each agent is killed; the leader's also runs reexec", turns{(*Setup).restartAgents}},
+		{"restart", "the leader's server is restarted in place", turns{(*Setup).restartLeader}},
+		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*Setup).rollingRestart}},
+		{"reinit", "a standby gets a new copy", turns{(*Setup).reinit}},
+		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*Setup).pauseAndResume}},
+		{"remove-member", "a standby is removed for good, and then added again", turns{(*Setup).removeMember}},
 		{tokenOperation, "with embedetcd and secret: the same, and its host joins as a witness in between",
-			turns{(*setup).joinWithToken}},
+			turns{(*Setup).joinWithToken}},
 		{lostMajorityOperation, "with embedetcd: all hosts but a standby's are lost, then all but the leader's",
-			turns{(*setup).standbySurvives, (*setup).leaderSurvives}},
-		{"power-cut", "all hosts vanish during a transaction with many savepoints", turns{(*setup).cutPower}},
-		{"mistyped-scope", "a standby runs under another scope for a while", turns{(*setup).mistypeScope}},
-		{"deleted-files", "the leader's database folder is deleted", turns{(*setup).deleteFiles}},
-		{backupOperation, "with pgBackRest: an incremental backup, and a test restore", turns{(*setup).backUp}},
+			turns{(*Setup).standbySurvives, (*Setup).leaderSurvives}},
+		{"power-cut", "all hosts vanish during a transaction with many savepoints", turns{(*Setup).cutPower}},
+		{"mistyped-scope", "a standby runs under another scope for a while", turns{(*Setup).mistypeScope}},
+		{"deleted-files", "the leader's database folder is deleted", turns{(*Setup).deleteFiles}},
+		{backupOperation, "with pgBackRest: an incremental backup, and a test restore", turns{(*Setup).backUp}},
 		{restoreOperation, "with pgBackRest: a restore to a moment ago; then another one, and its rollback",
-			turns{(*setup).restore, (*setup).restoreAndRollBack}},
-		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
-		{upgradeOperation, "to the next version in PG_BINS, unless a trait forbids it", turns{(*setup).majorUpgrade}},
-		{idleOperation, "nothing happens for a while; it comes last", turns{(*setup).idle}},
+			turns{(*Setup).restore, (*Setup).restoreAndRollBack}},
+		{"settings", "work_mem is changed", turns{(*Setup).changeSettings}},
+		{upgradeOperation, "to the next version in PG_BINS, unless a trait forbids it", turns{(*Setup).majorUpgrade}},
+		{idleOperation, "nothing happens for a while; it comes last", turns{(*Setup).Idle}},
 	}
 }
 
@@ -95,36 +95,36 @@ func operationsOf(script Script) ([]Operation, error) {
 	return found, nil
 }
 
-func (s *setup) join(ctx context.Context) error {
-	last := s.members[len(s.members)-1]
-	s.turn.cloned, s.turn.allowedStarts[last] = last, 1
+func (s *Setup) join(ctx context.Context) error {
+	last := s.Members[len(s.Members)-1]
+	s.Turn.cloned, s.Turn.allowedStarts[last] = last, 1
 	if err := last.start(ctx); err != nil {
 		return err
 	}
-	return runSteps(ctx, s.awaitStreaming, s.takeOver)
+	return RunSteps(ctx, s.awaitStreaming, s.takeOver)
 }
 
-func (s *setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.candidate(ctx)) }
+func (s *Setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.Candidate(ctx)) }
 
-func (s *setup) switchoverBack(ctx context.Context) error {
-	if !s.mayTakeOver(s.turn.formerLeader) {
+func (s *Setup) switchoverBack(ctx context.Context) error {
+	if !s.mayTakeOver(s.Turn.formerLeader) {
 		return s.switchoverAway(ctx)
 	}
-	return s.switchover(ctx, s.turn.formerLeader)
+	return s.switchover(ctx, s.Turn.formerLeader)
 }
 
-func (s *setup) switchover(ctx context.Context, to *member) error {
-	from := s.turn.leader
-	s.turn.allowedStarts[from]++
-	if _, err := s.ctl(ctx, "switchover", "--leader", from.Name, "--candidate", to.Name, "--force"); err != nil {
+func (s *Setup) switchover(ctx context.Context, to *Member) error {
+	from := s.Turn.Leader
+	s.Turn.allowedStarts[from]++
+	if _, err := s.RunCtl(ctx, "switchover", "--leader", from.Name, "--candidate", to.Name, "--force"); err != nil {
 		return err
 	}
-	s.turn.leader = to
+	s.Turn.Leader = to
 	hasRole := func(ctx context.Context) error {
-		return to.expectValue(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
+		return to.ExpectValue(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
 	}
-	if s.turn.hadPredecessor { // Patroni answers when the candidate has the key
-		return s.await(ctx, "the promotion", hasRole)
+	if s.Turn.hadPredecessor { // Patroni answers when the candidate has the key
+		return s.Await(ctx, "the promotion", hasRole)
 	}
 	if err := hasRole(ctx); err != nil {
 		return fmt.Errorf("the switchover has reported success: %w", err)
@@ -132,9 +132,9 @@ func (s *setup) switchover(ctx context.Context, to *member) error {
 	return nil
 }
 
-func (s *setup) orderlyStop(ctx context.Context) error {
-	old := s.turn.leader
-	s.turn.allowedStarts[old]++
+func (s *Setup) orderlyStop(ctx context.Context) error {
+	old := s.Turn.Leader
+	s.Turn.allowedStarts[old]++
 	if err := old.stop(ctx); err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func (s *setup) orderlyStop(ctx context.Context) error {
 }
 
 // stop shuts the agent down cleanly, which must leave no server behind.
-func (m *member) stop(ctx context.Context) error {
-	ctx, cancel := m.s.withTimeout(ctx)
+func (m *Member) stop(ctx context.Context) error {
+	ctx, cancel := m.Setup.WithTimeout(ctx)
 	defer cancel()
 	m.expectExit()
 	if err := m.Stop(ctx); err != nil {
@@ -157,8 +157,8 @@ func (m *member) stop(ctx context.Context) error {
 }
 
 // returnAfterFailover starts the former leader once the others have failed over.
-func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error) {
-	if s.turn.leader, err = s.awaitLeader(ctx, old); err != nil {
+func (s *Setup) returnAfterFailover(ctx context.Context, old *Member) (err error) {
+	if s.Turn.Leader, err = s.awaitLeader(ctx, old); err != nil {
 		return err
 	}
 	if err := s.awaitCommitsOrNotice(ctx); err != nil {
@@ -172,44 +172,44 @@ func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error
 const mayRecoverLong = `select case when pg_is_in_recovery() then false
 	else pg_current_wal_lsn() - redo_lsn > 60 << 20 end from pg_control_checkpoint()`
 
-func (s *setup) crash(ctx context.Context) error {
-	m := s.turn.leader
-	s.turn.expectsWarnings, s.turn.crashed, s.turn.allowedStarts[m] = true, true, 1
-	isLong, err := m.queryValue(ctx, mayRecoverLong)
+func (s *Setup) crash(ctx context.Context) error {
+	m := s.Turn.Leader
+	s.Turn.expectsWarnings, s.Turn.crashed, s.Turn.allowedStarts[m] = true, true, 1
+	isLong, err := m.QueryValue(ctx, mayRecoverLong)
 	if err != nil {
 		return err
 	}
 	if err := m.KillPostmaster(); err != nil {
 		return err
 	}
-	if err := s.await(ctx, "a restart", m.checkRestarted); err != nil {
+	if err := s.Await(ctx, "a restart", m.checkRestarted); err != nil {
 		return err
 	}
 	leader, err := s.awaitLeader(ctx, nil)
 	if err != nil {
 		return err
 	}
-	if s.turn.leader = leader; leader != m && isLong != "true" {
+	if s.Turn.Leader = leader; leader != m && isLong != "true" {
 		return fmt.Errorf("%s has lost the leadership, although its recovery was short", m.Name)
 	}
 	return nil
 }
 
 // checkRestarted fails unless the server was started since the operation began, and admits clients.
-func (m *member) checkRestarted(ctx context.Context) error {
+func (m *Member) checkRestarted(ctx context.Context) error {
 	if starts, err := m.startsInTurn(); err != nil || starts == 0 {
 		return errors.Join(fmt.Errorf("the server of %s was not restarted", m.Name), err)
 	}
-	return m.exec(ctx, "select 1")
+	return m.Execute(ctx, "select 1")
 }
 
-func (s *setup) loseHost(ctx context.Context) (err error) {
-	old := s.turn.leader
-	s.turn.expectsWarnings, s.turn.lostHost = true, old
-	for _, m := range s.members {
-		s.turn.allowedStarts[m] = 1 // a standby that was ahead of the new leader is rewound
+func (s *Setup) loseHost(ctx context.Context) (err error) {
+	old := s.Turn.Leader
+	s.Turn.expectsWarnings, s.Turn.LostHost = true, old
+	for _, m := range s.Members {
+		s.Turn.allowedStarts[m] = 1 // a standby that was ahead of the new leader is rewound
 	}
-	s.turn.allowedStarts[old]++ // it may start before it learns that it has diverged
+	s.Turn.allowedStarts[old]++ // it may start before it learns that it has diverged
 	if err := s.killHost(ctx, old); err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (s *setup) loseHost(ctx context.Context) (err error) {
 }
 
 // killHost loses a host, with all that its traits lose at a reboot.
-func (s *setup) killHost(ctx context.Context, m *member) error {
+func (s *Setup) killHost(ctx context.Context, m *Member) error {
 	m.expectExit()
 	errs := []error{fault.HostLost.Begin(ctx, m.Node)}
 	for _, reboot := range s.onReboot {
@@ -232,9 +232,9 @@ func (s *setup) killHost(ctx context.Context, m *member) error {
 	return errors.Join(errs...)
 }
 
-func (s *setup) restartAgents(ctx context.Context) error {
-	s.turn.expectsWarnings = true
-	for _, m := range s.members {
+func (s *Setup) restartAgents(ctx context.Context) error {
+	s.Turn.expectsWarnings = true
+	for _, m := range s.Members {
 		if err := m.restartAgent(ctx); err != nil {
 			return err
 		}
@@ -243,7 +243,7 @@ func (s *setup) restartAgents(ctx context.Context) error {
 }
 
 // restartAgent kills the agent alone, and waits until the next one has taken the server over.
-func (m *member) restartAgent(ctx context.Context) error {
+func (m *Member) restartAgent(ctx context.Context) error {
 	m.expectExit()
 	if err := m.KillAgent(ctx); err != nil {
 		return err
@@ -252,49 +252,49 @@ func (m *member) restartAgent(ctx context.Context) error {
 		return err
 	}
 	path := "/health"
-	if m == m.s.turn.leader {
+	if m == m.Setup.Turn.Leader {
 		path = "/leader"
 	}
-	return m.s.await(ctx, "the new agent of "+m.Name, func(ctx context.Context) error {
-		if !m.respondsOK(ctx, path) {
+	return m.Setup.Await(ctx, "the new agent of "+m.Name, func(ctx context.Context) error {
+		if !m.RespondsOK(ctx, path) {
 			return fmt.Errorf("it does not answer %s with 200", path)
 		}
 		// An embedded etcd needs this member back before the next one is killed.
-		_, err := m.s.ctl(ctx, "list")
+		_, err := m.Setup.RunCtl(ctx, "list")
 		return err
 	})
 }
 
 // reexec moves only the leader's agent, which has the most to take over.
-func (s *setup) reexec(ctx context.Context) error {
-	m := s.turn.leader
+func (s *Setup) reexec(ctx context.Context) error {
+	m := s.Turn.Leader
 	if err := m.Install(s.Programs); err != nil {
 		return err
 	}
-	out, err := s.ctl(ctx, "reexec", s.Scope, m.Name, "--force")
-	if err == nil && (!strings.Contains(out, "Success") || !m.respondsOK(ctx, "/leader")) {
+	out, err := s.RunCtl(ctx, "reexec", s.Scope, m.Name, "--force")
+	if err == nil && (!strings.Contains(out, "Success") || !m.RespondsOK(ctx, "/leader")) {
 		return fmt.Errorf("reexec has not failed, and %s does not lead with a new program: %s", m.Name, out)
 	}
 	return err
 }
 
-func (s *setup) restartLeader(ctx context.Context) error {
-	m := s.turn.leader
-	s.turn.allowedStarts[m] = 1
-	if _, err := s.ctl(ctx, "restart", s.Scope, m.Name, "--force"); err != nil {
+func (s *Setup) restartLeader(ctx context.Context) error {
+	m := s.Turn.Leader
+	s.Turn.allowedStarts[m] = 1
+	if _, err := s.RunCtl(ctx, "restart", s.Scope, m.Name, "--force"); err != nil {
 		return err
 	}
 	return m.checkRestarted(ctx)
 }
 
-func (s *setup) rollingRestart(ctx context.Context) error {
-	want := strconv.Itoa(100 + s.turn.number)
-	if _, err := s.ctl(ctx, "edit-config", "-p", "max_connections="+want, "--force"); err != nil {
+func (s *Setup) rollingRestart(ctx context.Context) error {
+	want := strconv.Itoa(100 + s.Turn.Number)
+	if _, err := s.RunCtl(ctx, "edit-config", "-p", "max_connections="+want, "--force"); err != nil {
 		return err
 	}
-	err := s.await(ctx, "list to show a pending restart of each member", func(ctx context.Context) error {
-		out, err := s.ctl(ctx, "list")
-		if err == nil && strings.Count(out, "->"+want) < len(s.members) {
+	err := s.Await(ctx, "list to show a pending restart of each member", func(ctx context.Context) error {
+		out, err := s.RunCtl(ctx, "list")
+		if err == nil && strings.Count(out, "->"+want) < len(s.Members) {
 			return errors.New(out)
 		}
 		return err
@@ -302,26 +302,26 @@ func (s *setup) rollingRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.ctl(ctx, "restart", "--pending", "--rolling", "--force"); err != nil {
+	if _, err := s.RunCtl(ctx, "restart", "--pending", "--rolling", "--force"); err != nil {
 		return err
 	}
-	for _, m := range s.members {
-		s.turn.allowedStarts[m] = 1
-		if err := m.expectValue(ctx, want, "show max_connections"); err != nil {
+	for _, m := range s.Members {
+		s.Turn.allowedStarts[m] = 1
+		if err := m.ExpectValue(ctx, want, "show max_connections"); err != nil {
 			return fmt.Errorf("the rolling restart has reported success: %w", err)
 		}
 	}
-	if s.has("connections-lowered") { // the leader goes first then, in place
+	if s.Has("connections-lowered") { // the leader goes first then, in place
 		return nil
 	}
-	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes continue
+	_, err = s.awaitLeader(ctx, s.Turn.Leader) // it hands over, so that writes continue
 	return err
 }
 
-func (s *setup) reinit(ctx context.Context) error {
-	m := s.candidate(ctx)
-	s.turn.cloned, s.turn.allowedStarts[m] = m, 1
-	if _, err := s.ctl(ctx, "reinit", s.Scope, m.Name, "--force", "--wait"); err != nil {
+func (s *Setup) reinit(ctx context.Context) error {
+	m := s.Candidate(ctx)
+	s.Turn.cloned, s.Turn.allowedStarts[m] = m, 1
+	if _, err := s.RunCtl(ctx, "reinit", s.Scope, m.Name, "--force", "--wait"); err != nil {
 		return err
 	}
 	if replaced, err := m.wasRecloned(); err != nil || !replaced {
@@ -330,14 +330,14 @@ func (s *setup) reinit(ctx context.Context) error {
 	return nil
 }
 
-func (s *setup) pauseAndResume(ctx context.Context) error {
-	m := s.candidate(ctx)
-	s.turn.allowedStarts[m] = 1
-	s.turn.expectsWarnings = true // a standby goes away unannounced
-	if _, err := s.ctl(ctx, "pause", "--wait"); err != nil {
+func (s *Setup) pauseAndResume(ctx context.Context) error {
+	m := s.Candidate(ctx)
+	s.Turn.allowedStarts[m] = 1
+	s.Turn.expectsWarnings = true // a standby goes away unannounced
+	if _, err := s.RunCtl(ctx, "pause", "--wait"); err != nil {
 		return err
 	}
-	if _, err := m.run(ctx, s.PGBin+"/pg_ctl", "stop", "--mode=fast", "--pgdata", m.DataDir); err != nil {
+	if _, err := m.Output(ctx, s.PGBin+"/pg_ctl", "stop", "--mode=fast", "--pgdata", m.DataDir); err != nil {
 		return err
 	}
 	if err := s.awaitCommitsOrNotice(ctx); err != nil {
@@ -346,18 +346,18 @@ func (s *setup) pauseAndResume(ctx context.Context) error {
 	if _, runs := m.Postmaster(); runs {
 		return fmt.Errorf("the server of %s was started in maintenance mode", m.Name)
 	}
-	_, err := s.ctl(ctx, "resume", "--wait")
+	_, err := s.RunCtl(ctx, "resume", "--wait")
 	return err
 }
 
-func (s *setup) changeSettings(ctx context.Context) error {
-	want := fmt.Sprintf("%dMB", 10+s.turn.number)
-	if _, err := s.ctl(ctx, "edit-config", "-p", "work_mem="+want, "--force"); err != nil {
+func (s *Setup) changeSettings(ctx context.Context) error {
+	want := fmt.Sprintf("%dMB", 10+s.Turn.Number)
+	if _, err := s.RunCtl(ctx, "edit-config", "-p", "work_mem="+want, "--force"); err != nil {
 		return err
 	}
-	return s.await(ctx, "the setting to be in effect, or list to say why not", func(ctx context.Context) error {
-		for _, m := range s.members {
-			if err := m.expectValue(ctx, want, "show work_mem"); err != nil {
+	return s.Await(ctx, "the setting to be in effect, or list to say why not", func(ctx context.Context) error {
+		for _, m := range s.Members {
+			if err := m.ExpectValue(ctx, want, "show work_mem"); err != nil {
 				return s.unlessNoticeMentions(ctx, err, "work_mem")
 			}
 		}
@@ -371,9 +371,9 @@ const idleOperation = "idle"
 // stream.
 const idleTime = 20 * time.Second
 
-// idle lets time pass. The other operations follow each other within seconds, so they cannot show
+// Idle lets time pass. The other operations follow each other within seconds, so they cannot show
 // what an agent does once a state has lasted, such as restarting a standby that is delayed on
 // purpose.
-func (s *setup) idle(ctx context.Context) error {
+func (s *Setup) Idle(ctx context.Context) error {
 	return harness.Sleep(ctx, idleTime)
 }

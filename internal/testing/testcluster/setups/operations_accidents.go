@@ -21,15 +21,15 @@ import (
 var manySavepoints = "begin;" + strings.Repeat("savepoint s; insert into bench values (-3, 0);", 70)
 
 // cutPower loses all hosts during such a transaction, and starts them together.
-func (s *setup) cutPower(ctx context.Context) error {
-	s.turn.expectsWarnings, s.turn.crashed, s.turn.lostHost = true, true, s.turn.leader
-	for _, m := range s.members {
-		s.turn.allowedStarts[m] = 3 // without a leader, for its upstream, and after a rewind
+func (s *Setup) cutPower(ctx context.Context) error {
+	s.Turn.expectsWarnings, s.Turn.crashed, s.Turn.LostHost = true, true, s.Turn.Leader
+	for _, m := range s.Members {
+		s.Turn.allowedStarts[m] = 3 // without a leader, for its upstream, and after a rewind
 	}
 	if err := s.loseHostsInTransaction(ctx); err != nil {
 		return err
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		if err := errors.Join(m.Heal(), m.start(ctx)); err != nil {
 			return err
 		}
@@ -37,10 +37,10 @@ func (s *setup) cutPower(ctx context.Context) error {
 	return nil
 }
 
-func (s *setup) loseHostsInTransaction(ctx context.Context) error {
-	ctx, cancel := s.withTimeout(ctx)
+func (s *Setup) loseHostsInTransaction(ctx context.Context) error {
+	ctx, cancel := s.WithTimeout(ctx)
 	defer cancel()
-	conn, err := s.primary().connect(ctx)
+	conn, err := s.Primary().connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -49,14 +49,14 @@ func (s *setup) loseHostsInTransaction(ctx context.Context) error {
 		return fmt.Errorf("begin a transaction with savepoints: %w", err)
 	}
 	for _, m := range s.hosts() { // a standby starts from a checkpoint that it has replayed
-		if err := errors.Join(s.primary().exec(ctx, "checkpoint"), s.awaitStreaming(ctx)); err != nil {
+		if err := errors.Join(s.Primary().Execute(ctx, "checkpoint"), s.awaitStreaming(ctx)); err != nil {
 			return err
 		}
-		if err := m.exec(ctx, "checkpoint"); err != nil {
+		if err := m.Execute(ctx, "checkpoint"); err != nil {
 			return err
 		}
 	}
-	for _, m := range s.others(nil) { // the leader first, so that /sync stays as it is
+	for _, m := range s.Others(nil) { // the leader first, so that /sync stays as it is
 		if err := s.killHost(ctx, m); err != nil {
 			return err
 		}
@@ -69,16 +69,16 @@ func (s *setup) loseHostsInTransaction(ctx context.Context) error {
 var staysOut = regexp.MustCompile("has no key in this DCS|lacks one of the labels")
 
 // mistypeScope restarts a standby under a scope that has no keys. It must not lead there.
-func (s *setup) mistypeScope(ctx context.Context) error {
-	m := s.candidate(ctx)
-	s.turn.expectsWarnings, s.turn.allowedStarts[m] = true, 2
-	mistyped := maps.Clone(m.config)
+func (s *Setup) mistypeScope(ctx context.Context) error {
+	m := s.Candidate(ctx)
+	s.Turn.expectsWarnings, s.Turn.allowedStarts[m] = true, 2
+	mistyped := maps.Clone(m.Config)
 	mistyped["scope"] = "mistyped"
 	if err := m.restartWith(ctx, mistyped); err != nil {
 		return err
 	}
-	err := s.await(ctx, m.Name+" to stay out", func(context.Context) error {
-		if !staysOut.MatchString(m.Log()[s.turn.before[m].logLength:]) {
+	err := s.Await(ctx, m.Name+" to stay out", func(context.Context) error {
+		if !staysOut.MatchString(m.Log()[s.Turn.before[m].logLength:]) {
 			return errors.New("its log gives no reason")
 		}
 		return nil
@@ -86,10 +86,10 @@ func (s *setup) mistypeScope(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.restartWith(ctx, m.config)
+	return m.restartWith(ctx, m.Config)
 }
 
-func (m *member) restartWith(ctx context.Context, config map[string]any) error {
+func (m *Member) restartWith(ctx context.Context, config map[string]any) error {
 	if err := errors.Join(m.stop(ctx), m.WriteConfig(config)); err != nil {
 		return err
 	}
@@ -98,10 +98,10 @@ func (m *member) restartWith(ctx context.Context, config map[string]any) error {
 
 // deleteFiles removes the folder of the clients' database under the running leader. The operator
 // then moves the leader, and replaces the copy.
-func (s *setup) deleteFiles(ctx context.Context) error {
-	old, next := s.turn.leader, s.candidate(ctx)
-	s.turn.expectsWarnings, s.turn.crashed, s.turn.cloned, s.turn.allowedStarts[old] = true, true, old, 3
-	oid, err := old.queryValue(ctx, "select oid::text from pg_database where datname = current_database()")
+func (s *Setup) deleteFiles(ctx context.Context) error {
+	old, next := s.Turn.Leader, s.Candidate(ctx)
+	s.Turn.expectsWarnings, s.Turn.crashed, s.Turn.cloned, s.Turn.allowedStarts[old] = true, true, old, 3
+	oid, err := old.QueryValue(ctx, "select oid::text from pg_database where datname = current_database()")
 	if err != nil {
 		return err
 	}
@@ -111,14 +111,14 @@ func (s *setup) deleteFiles(ctx context.Context) error {
 		return err
 	}
 	// The command may fail, as the server cannot stop cleanly. Then the agent must hand over.
-	_, err = s.ctl(ctx, "switchover", "--leader", old.Name, "--candidate", next.Name, "--force")
+	_, err = s.RunCtl(ctx, "switchover", "--leader", old.Name, "--candidate", next.Name, "--force")
 	leader, errLeader := s.awaitLeader(ctx, old)
 	if errLeader != nil {
 		return errors.Join(err, errLeader)
 	}
-	s.turn.leader = leader
-	errEarly := s.await(ctx, old.Name+" to see the new primary", func(context.Context) error {
-		_, err = s.ctl(ctx, "reinit", s.Scope, old.Name, "--force", "--wait")
+	s.Turn.Leader = leader
+	errEarly := s.Await(ctx, old.Name+" to see the new primary", func(context.Context) error {
+		_, err = s.RunCtl(ctx, "reinit", s.Scope, old.Name, "--force", "--wait")
 		if err != nil && strings.Contains(err.Error(), "nothing to clone from") {
 			return err
 		}

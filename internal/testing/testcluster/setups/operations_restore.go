@@ -28,39 +28,39 @@ func canRestore(traits []string) bool {
 	return hasOneOf("pgbackrest", "pgbackrest-async") && !isRefused && !hasConsumers
 }
 
-func (s *setup) backUp(ctx context.Context) error {
-	_, err := s.ctl(ctx, "backup", "--type", "incremental")
+func (s *Setup) backUp(ctx context.Context) error {
+	_, err := s.RunCtl(ctx, "backup", "--type", "incremental")
 	if err == nil {
-		_, err = s.ctl(ctx, "restore", "--verify")
+		_, err = s.RunCtl(ctx, "restore", "--verify")
 	}
 	return err
 }
 
 // restore takes the cluster back by a few commits, from its last backup.
-func (s *setup) restore(ctx context.Context) error {
-	if _, err := s.ctl(ctx, "restore", "--verify"); err != nil {
+func (s *Setup) restore(ctx context.Context) error {
+	if _, err := s.RunCtl(ctx, "restore", "--verify"); err != nil {
 		return err
 	}
-	from := s.ledger.Since()
+	from := s.Ledger.Since()
 	former, err := s.restoreToNow(ctx)
 	if err != nil {
 		return err
 	}
-	s.turn.discards = func(a writers.Ack) bool { return a.Got >= from && a.Timeline <= former }
+	s.Turn.Discards = func(a writers.Ack) bool { return a.Got >= from && a.Timeline <= former }
 	return s.finishRestore(ctx)
 }
 
 // restoreAndRollBack may lose only the commits between the two switches.
-func (s *setup) restoreAndRollBack(ctx context.Context) error {
+func (s *Setup) restoreAndRollBack(ctx context.Context) error {
 	former, err := s.restoreToNow(ctx)
 	if err != nil {
 		return err
 	}
-	restored, err := s.timeline(ctx)
+	restored, err := s.Timeline(ctx)
 	if err != nil {
 		return err
 	}
-	s.turn.discards = func(a writers.Ack) bool { return a.Timeline > former && a.Timeline <= restored }
+	s.Turn.Discards = func(a writers.Ack) bool { return a.Timeline > former && a.Timeline <= restored }
 	if err := s.switchData(ctx, "--rollback"); err != nil {
 		return err
 	}
@@ -68,11 +68,11 @@ func (s *setup) restoreAndRollBack(ctx context.Context) error {
 }
 
 // restoreToNow returns the timeline that the cluster has left.
-func (s *setup) restoreToNow(ctx context.Context) (former int, err error) {
-	if former, err = s.timeline(ctx); err != nil {
+func (s *Setup) restoreToNow(ctx context.Context) (former int, err error) {
+	if former, err = s.Timeline(ctx); err != nil {
 		return 0, err
 	}
-	target, err := s.primary().queryValue(ctx, "select clock_timestamp()::text")
+	target, err := s.Primary().QueryValue(ctx, "select clock_timestamp()::text")
 	if err != nil {
 		return 0, err
 	}
@@ -82,14 +82,14 @@ func (s *setup) restoreToNow(ctx context.Context) (former int, err error) {
 	return former, s.switchData(ctx, "--to", target)
 }
 
-func (s *setup) switchData(ctx context.Context, args ...string) error {
-	for _, m := range s.members {
-		s.turn.allowedStarts[m]++
+func (s *Setup) switchData(ctx context.Context, args ...string) error {
+	for _, m := range s.Members {
+		s.Turn.allowedStarts[m]++
 	}
-	if _, err := s.ctl(ctx, append([]string{"restore", "--force"}, args...)...); err != nil {
+	if _, err := s.RunCtl(ctx, append([]string{"restore", "--force"}, args...)...); err != nil {
 		return err
 	}
-	if err := s.primary().expectValue(ctx, "false", "select pg_is_in_recovery()"); err != nil {
+	if err := s.Primary().ExpectValue(ctx, "false", "select pg_is_in_recovery()"); err != nil {
 		return fmt.Errorf("restore %s has reported success: %w", args[0], err)
 	}
 	return s.awaitCommits(ctx)
@@ -97,23 +97,23 @@ func (s *setup) switchData(ctx context.Context, args ...string) error {
 
 // finishRestore also fails if a member was cloned or rewound. The judge cannot tell that from the
 // files, as each member has another data directory now.
-func (s *setup) finishRestore(ctx context.Context) error {
+func (s *Setup) finishRestore(ctx context.Context) error {
 	if err := s.awaitStreaming(ctx); err != nil {
 		return err
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		for _, rule := range []string{"rule=empty.clone", "rule=follow.rewind"} {
-			if strings.Contains(m.Log()[s.turn.before[m].logLength:], rule) {
+			if strings.Contains(m.Log()[s.Turn.before[m].logLength:], rule) {
 				return fmt.Errorf("%s has needed %s", m.Name, rule)
 			}
 		}
 	}
-	_, err := s.ctl(ctx, "restore", "--finish", "--force")
+	_, err := s.RunCtl(ctx, "restore", "--finish", "--force")
 	return err
 }
 
-func (s *setup) timeline(ctx context.Context) (int, error) {
-	name, err := s.primary().queryValue(ctx, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")
+func (s *Setup) Timeline(ctx context.Context) (int, error) {
+	name, err := s.Primary().QueryValue(ctx, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")
 	if err != nil {
 		return 0, err
 	}

@@ -25,52 +25,52 @@ var followsOldVersion = []string{"pgbackrest", "slots", "subscriber", "receivewa
 
 // majorUpgrade upgrades to the next version in PG_BINS, and finishes. A check that is refused must
 // disturb nothing.
-func (s *setup) majorUpgrade(ctx context.Context) error {
-	next, refusals := s.nextPostgres(), s.expectedRefusals()
+func (s *Setup) majorUpgrade(ctx context.Context) error {
+	next, refusals := s.NextPostgres(), s.expectedRefusals()
 	args := []string{"upgrade", "--new-version", strconv.Itoa(next.Major)}
-	onlyChecks := slices.ContainsFunc(s.traits, func(trait string) bool {
+	onlyChecks := slices.ContainsFunc(s.Traits, func(trait string) bool {
 		return slices.ContainsFunc(followsOldVersion, func(p string) bool { return strings.HasPrefix(trait, p) })
 	})
 	if len(refusals) > 0 || onlyChecks {
 		return s.checkUpgrade(ctx, append(args, "--check", "--allow-slot-loss"), refusals)
 	}
-	s.turn.expectsWarnings = true // the standbys lose their stream
-	out, err := s.ctl(ctx, append(args, "--force")...)
+	s.Turn.expectsWarnings = true // the standbys lose their stream
+	out, err := s.RunCtl(ctx, append(args, "--force")...)
 	if err != nil {
 		return err
 	}
-	s.ledger.ForgetTimelines()
-	s.postgres, s.PGBin = next, next.BinDir
-	for _, m := range s.members {
-		if s.turn.allowedStarts[m] = 1; strings.Contains(out, m.Name+" stays stopped") {
-			s.turn.cloned = m
-		} else if s.turn.before[m], err = m.snapshot(); err != nil { // its directory is new by design
+	s.Ledger.ForgetTimelines()
+	s.Postgres, s.PGBin = next, next.BinDir
+	for _, m := range s.Members {
+		if s.Turn.allowedStarts[m] = 1; strings.Contains(out, m.Name+" stays stopped") {
+			s.Turn.cloned = m
+		} else if s.Turn.before[m], err = m.snapshot(); err != nil { // its directory is new by design
 			return err
 		}
 	}
-	if _, err := s.ctl(ctx, "upgrade", "--finish", "--force"); err != nil {
+	if _, err := s.RunCtl(ctx, "upgrade", "--finish", "--force"); err != nil {
 		return err
 	}
-	return s.turn.leader.expectValue(ctx, strconv.Itoa(next.Major),
+	return s.Turn.Leader.ExpectValue(ctx, strconv.Itoa(next.Major),
 		"select (current_setting('server_version_num')::int / 10000)::text")
 }
 
-// nextPostgres has no BinDir if no newer version is installed.
-func (s *setup) nextPostgres() Postgres {
+// NextPostgres has no BinDir if no newer version is installed.
+func (s *Setup) NextPostgres() Postgres {
 	next := Postgres{Major: 99}
-	for _, p := range s.machine.Postgres {
-		if p.Major > s.postgres.Major && p.Major < next.Major {
+	for _, p := range s.Machine.Postgres {
+		if p.Major > s.Postgres.Major && p.Major < next.Major {
 			next = p
 		}
 	}
 	return next
 }
 
-func (s *setup) expectedRefusals() (reasons []string) {
-	if s.nextPostgres().BinDir == "" {
+func (s *Setup) expectedRefusals() (reasons []string) {
+	if s.NextPostgres().BinDir == "" {
 		reasons = append(reasons, "PostgreSQL 99")
 	}
-	for _, trait := range s.traits {
+	for _, trait := range s.Traits {
 		if reason, ok := upgradeRefusals[trait]; ok {
 			reasons = append(reasons, reason)
 		}
@@ -79,8 +79,8 @@ func (s *setup) expectedRefusals() (reasons []string) {
 }
 
 // checkUpgrade demands one of the refusals, or success if there is none.
-func (s *setup) checkUpgrade(ctx context.Context, args, refusals []string) error {
-	_, err := s.ctl(ctx, args...)
+func (s *Setup) checkUpgrade(ctx context.Context, args, refusals []string) error {
+	_, err := s.RunCtl(ctx, args...)
 	if len(refusals) == 0 {
 		return err
 	}

@@ -17,7 +17,7 @@ func TestExclusionsNameTraitsOrChoices(t *testing.T) {
 		if known[trait.Name] {
 			t.Errorf("there are two traits %s", trait.Name)
 		}
-		known[trait.Name], known[trait.choice] = true, true
+		known[trait.Name], known[trait.Choice] = true, true
 	}
 	for _, trait := range Traits() {
 		for name := range trait.excludes {

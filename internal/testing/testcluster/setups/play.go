@@ -55,7 +55,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 			logs = ""
 		}
 		s.abort(nil)
-		fmt.Fprintln(m.Report, s.exempt.warnings.Report())
+		fmt.Fprintln(m.Report, s.Exempt.warnings.Report())
 		err = errors.Join(err, interrupted(), s.close(logs))
 	}(ctx.Err)
 	ctx, s.abort = context.WithCancelCause(ctx)
@@ -76,7 +76,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	return nil, nil
 }
 
-func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) {
+func (s *Setup) play(ctx context.Context, o Operation) (point Point, err error) {
 	for _, act := range o.turns {
 		if point, err = s.playTurn(ctx, o.Name, act); err != nil {
 			break
@@ -86,18 +86,18 @@ func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) 
 }
 
 // playTurn runs one action, and judges the result.
-func (s *setup) playTurn(ctx context.Context, operation string, act action) (Point, error) {
+func (s *Setup) playTurn(ctx context.Context, operation string, act action) (Point, error) {
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
 	}
-	defer s.turn.closeSnapshots()
-	s.turn.operation = operation
+	defer s.Turn.closeSnapshots()
+	s.Turn.Operation = operation
 	around := s.around
-	if s.predecessor != nil && s.turn.number == 1 {
+	if s.predecessor != nil && s.Turn.Number == 1 {
 		around = nil // an open transaction or a failing archive would hold up the move
 	}
 	for _, a := range around {
-		if err := runSteps(ctx, a.before); err != nil {
+		if err := RunSteps(ctx, a.before); err != nil {
 			return Healed, err
 		}
 	}
@@ -105,11 +105,11 @@ func (s *setup) playTurn(ctx context.Context, operation string, act action) (Poi
 		return Answered, err
 	}
 	var err error
-	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
+	if s.Turn.Leader, err = s.awaitLeader(ctx, nil); err != nil {
 		return Healed, err
 	}
 	for _, a := range around {
-		if err := runSteps(ctx, a.after); err != nil {
+		if err := RunSteps(ctx, a.after); err != nil {
 			return Healed, err
 		}
 	}

@@ -13,49 +13,49 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/warnings"
 )
 
-// step is work on a running cluster.
-type step func(context.Context) error
+// Step is work on a running cluster.
+type Step func(context.Context) error
 
-// setup is a cluster with traits. The traits fill the first part; then it is built and played on.
-type setup struct {
-	machine  Machine
-	postgres Postgres
-	options  testcluster.Options
-	settings map[string]any // bootstrap.dcs
-	hbaRules []string       // of pg_hba.conf
-	members  []*member      // the last one joins later
-	source   *member        // what a standby cluster copies, nil if the cluster has a primary
-	traits   []string
+// Setup is a cluster with traits. The traits fill the first part; then it is built and played on.
+type Setup struct {
+	Machine        Machine
+	Postgres       Postgres
+	ClusterOptions testcluster.Options
+	Settings       map[string]any // bootstrap.dcs
+	hbaRules       []string       // of pg_hba.conf
+	Members        []*Member      // the last one joins later
+	source         *Member        // what a standby cluster copies, nil if the cluster has a primary
+	Traits         []string
 
 	nameFormat   string // makes the members' names
 	loginOptions string // more options of libpq that clients need
-	synchronous  bool
+	Synchronous  bool
 	// predecessor runs the first members until takeOver. If nil, the programs under test do.
 	predecessor *testcluster.Programs
-	takeOver    step
+	takeOver    Step
 
-	onHost   []func(*member) error // prepare each host and its configuration, also the source
-	onStart  []step                // when the first members stream
-	onReboot []func(*member) error // when a host has vanished
+	OnHost   []func(*Member) error // prepare each host and its configuration, also the source
+	onStart  []Step                // when the first members stream
+	onReboot []func(*Member) error // when a host has vanished
 	around   []aroundOperation
 	checks   []check
-	exempt   exemptions
-	cleanUp  []func()
+	Exempt   exemptions
+	CleanUp  []func()
 
 	*testcluster.Cluster
 	abort  context.CancelCauseFunc // ends all waits
-	ledger *judge.Ledger
-	turn   *turn // the operation that is being played or judged
+	Ledger *judge.Ledger
+	Turn   *Turn // the operation that is being played or judged
 }
 
 // aroundOperation is what a trait does before and after each operation. Either may be nil.
-type aroundOperation struct{ before, after step }
+type aroundOperation struct{ before, after Step }
 
 // check must become true after each operation. It is retried until it returns nil.
 type check struct {
 	point Point
 	what  string
-	holds step
+	holds Step
 }
 
 // exemptions are what the traits declare to be no fault.
@@ -66,26 +66,26 @@ type exemptions struct {
 	diagnoses []finding.Kind
 	// restarts counts the starts that a member may need in an operation besides those of the
 	// operation.
-	restarts []func(*member) int
+	restarts []func(*Member) int
 }
 
-func (s *setup) has(trait string) bool { return slices.Contains(s.traits, trait) }
+func (s *Setup) Has(trait string) bool { return slices.Contains(s.Traits, trait) }
 
-// set changes the settings of the cluster.
-func (s *setup) set(path string, value any) { testcluster.Set(s.settings, path, value) }
+// Set changes the settings of the cluster.
+func (s *Setup) Set(path string, value any) { testcluster.Set(s.Settings, path, value) }
 
 // setParameter sets a parameter of PostgreSQL for the cluster.
-func (s *setup) setParameter(name string, value any) { s.set("postgresql.parameters."+name, value) }
+func (s *Setup) setParameter(name string, value any) { s.Set("postgresql.parameters."+name, value) }
 
-func (s *setup) eachHost(prepare func(*member) error) { s.onHost = append(s.onHost, prepare) }
+func (s *Setup) EachHost(prepare func(*Member) error) { s.OnHost = append(s.OnHost, prepare) }
 
-func (s *setup) atStart(do step) { s.onStart = append(s.onStart, do) }
+func (s *Setup) atStart(do Step) { s.onStart = append(s.onStart, do) }
 
-func (s *setup) eachOperation(before, after step) {
+func (s *Setup) eachOperation(before, after Step) {
 	s.around = append(s.around, aroundOperation{before, after})
 }
 
-func (s *setup) check(point Point, what string, holds step) {
+func (s *Setup) check(point Point, what string, holds Step) {
 	s.checks = append(s.checks, check{point, what, holds})
 }
 
@@ -95,55 +95,55 @@ type notice struct {
 	about string
 }
 
-func (e *exemptions) allowsNotice(kind finding.Kind, text string) bool {
+func (e *exemptions) AllowsNotice(kind finding.Kind, text string) bool {
 	return slices.ContainsFunc(e.notices, func(n notice) bool {
 		return n.kind == kind && strings.Contains(text, n.about)
 	})
 }
 
-func (s *setup) allowNotice(kind finding.Kind, about string) {
-	s.exempt.notices = append(s.exempt.notices, notice{kind, about})
+func (s *Setup) AllowNotice(kind finding.Kind, about string) {
+	s.Exempt.notices = append(s.Exempt.notices, notice{kind, about})
 	s.allowLogged(kind)
 }
 
 // allowLogged exempts findings that end before the operation is judged.
-func (s *setup) allowLogged(kinds ...finding.Kind) {
+func (s *Setup) allowLogged(kinds ...finding.Kind) {
 	for _, kind := range kinds {
 		s.allowWarning(warnings.Finding(kind))
 	}
 }
 
-func (s *setup) allowWarning(kind warnings.Kind) { s.exempt.warnings.Allow(kind) }
+func (s *Setup) allowWarning(kind warnings.Kind) { s.Exempt.warnings.Allow(kind) }
 
-func (s *setup) allowDiagnosis(kind finding.Kind) {
-	s.exempt.diagnoses = append(s.exempt.diagnoses, kind)
+func (s *Setup) AllowDiagnosis(kind finding.Kind) {
+	s.Exempt.diagnoses = append(s.Exempt.diagnoses, kind)
 }
 
-func (s *setup) allowRestarts(count func(*member) int) {
-	s.exempt.restarts = append(s.exempt.restarts, count)
+func (s *Setup) allowRestarts(count func(*Member) int) {
+	s.Exempt.restarts = append(s.Exempt.restarts, count)
 }
 
 // hosts are the members and the source.
-func (s *setup) hosts() []*member {
+func (s *Setup) hosts() []*Member {
 	if s.source == nil {
-		return s.members
+		return s.Members
 	}
-	return append([]*member{s.source}, s.members...)
+	return append([]*Member{s.source}, s.Members...)
 }
 
-// await waits until holds returns nil, at most for the machine's timeout.
-func (s *setup) await(ctx context.Context, what string, holds step) error {
-	ctx, cancel := s.withTimeout(ctx)
+// Await waits until holds returns nil, at most for the machine's timeout.
+func (s *Setup) Await(ctx context.Context, what string, holds Step) error {
+	ctx, cancel := s.WithTimeout(ctx)
 	defer cancel()
 	return testcluster.Await(ctx, what, holds)
 }
 
-func (s *setup) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, s.machine.Timeout)
+func (s *Setup) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, s.Machine.Timeout)
 }
 
-// runSteps runs steps in order until one fails.
-func runSteps(ctx context.Context, steps ...step) error {
+// RunSteps runs steps in order until one fails.
+func RunSteps(ctx context.Context, steps ...Step) error {
 	for _, do := range steps {
 		if do == nil {
 			continue

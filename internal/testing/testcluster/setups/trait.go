@@ -12,19 +12,19 @@ type Trait struct {
 	Name  string
 	About string
 
-	choice   string            // a set-up has at most one trait of each non-empty choice
+	Choice   string            // a set-up has at most one trait of each non-empty choice
 	excludes map[string]string // traits or choices that it cannot be combined with, and why
 	// masks says that other traits do less beside this one, or are set up by another program. Their
 	// pairs need another set-up.
 	masks bool
 	needs func(Machine) error
-	apply func(*setup)
+	Apply func(*Setup)
 }
 
 // Traits lists all traits. They are applied in this order: one may build on those before it.
 func Traits() []Trait {
 	return slices.Concat(
-		platformTraits(), topologyTraits(), layoutTraits(), accessTraits(), modeTraits(),
+		platformTraits(), topologyTraits(), layoutTraits(), accessTraits(), ModeTraits(),
 		workloadTraits(), slotTraits(), archiveTraits(), originTraits(),
 		hostTraits(), administrationTraits(), joinTraits(),
 	)
@@ -32,11 +32,11 @@ func Traits() []Trait {
 
 // Conflict returns why two traits cannot be combined, or "" if they can.
 func Conflict(a, b Trait) string {
-	if a.choice != "" && a.choice == b.choice {
-		return "a set-up has one " + a.choice
+	if a.Choice != "" && a.Choice == b.Choice {
+		return "a set-up has one " + a.Choice
 	}
 	for _, pair := range [][2]Trait{{a, b}, {b, a}} {
-		for _, key := range []string{pair[1].Name, pair[1].choice} {
+		for _, key := range []string{pair[1].Name, pair[1].Choice} {
 			if why := pair[0].excludes[key]; why != "" {
 				return why
 			}

@@ -16,53 +16,53 @@ func accessTraits() []Trait {
 	return []Trait{
 		{
 			Name: "tls", About: "TLS with client certificates: PostgreSQL, the REST API and etcd",
-			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, applyAddressCertificate) },
+			Choice: "kind of TLS", Apply: func(s *Setup) { withTLS(s, applyAddressCertificate) },
 		},
 		{
 			Name: "tls-common-name", About: "the same, and servers are verified by a Common Name only",
-			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, applyCommonNameCertificate) },
+			Choice: "kind of TLS", Apply: func(s *Setup) { withTLS(s, applyCommonNameCertificate) },
 		},
 		{
 			Name: "secret", About: "the same from tls.secret, which leaves an external store as it is",
-			choice: "kind of TLS", apply: applySecret,
+			Choice: "kind of TLS", Apply: applySecret,
 			excludes: originsBefore("0.4.0"),
 		},
 		{
 			Name: "password-files", About: "the passwords of the superuser and of replication come from files",
-			apply:    applyPasswordFiles,
+			Apply:    applyPasswordFiles,
 			excludes: originsBefore("0.5.0"),
 		},
 		{
 			Name: "hba-bootstrap", About: "access rules from bootstrap.pg_hba, as without such a trait",
-			choice: "source of pg_hba.conf", apply: func(*setup) {},
+			Choice: "source of pg_hba.conf", Apply: func(*Setup) {},
 		},
 		{
 			Name: "hba-settings", About: "access rules from the cluster's settings",
-			choice: "source of pg_hba.conf", apply: applyRulesFromSettings,
+			Choice: "source of pg_hba.conf", Apply: applyRulesFromSettings,
 		},
 		{
 			Name: "hba-includes", About: "access rules that include files of each host",
-			choice: "source of pg_hba.conf", apply: applyIncludedRules,
+			Choice: "source of pg_hba.conf", Apply: applyIncludedRules,
 		},
 	}
 }
 
-func applyRulesFromSettings(s *setup) {
-	s.set("postgresql.pg_hba", s.hbaRules)
-	s.eachHost(func(m *member) error {
-		m.set("bootstrap.pg_hba", nil)
+func applyRulesFromSettings(s *Setup) {
+	s.Set("postgresql.pg_hba", s.hbaRules)
+	s.EachHost(func(m *Member) error {
+		m.Set("bootstrap.pg_hba", nil)
 		return nil
 	})
 }
 
 // applyIncludedRules uses include from PostgreSQL 16 on, and before that a file with the names of
 // users.
-func applyIncludedRules(s *setup) {
-	s.eachHost(func(m *member) error {
-		m.set("bootstrap.pg_hba", nil)
-		if s.postgres.Major >= 16 {
+func applyIncludedRules(s *Setup) {
+	s.EachHost(func(m *Member) error {
+		m.Set("bootstrap.pg_hba", nil)
+		if s.Postgres.Major >= 16 {
 			file, err := m.WriteFile("rules.conf", strings.Join(s.hbaRules[1:], "\n")+"\n")
-			m.set("postgresql.pg_hba", []string{s.hbaRules[0], "include " + file})
+			m.Set("postgresql.pg_hba", []string{s.hbaRules[0], "include " + file})
 			return err
 		}
 		file, err := m.WriteFile("users.conf", "postgres\nreplicator\n")
@@ -72,29 +72,29 @@ func applyIncludedRules(s *setup) {
 			fields[2] = "@" + file
 			rules = append(rules, strings.Join(fields, " "))
 		}
-		m.set("postgresql.pg_hba", rules)
+		m.Set("postgresql.pg_hba", rules)
 		return err
 	})
 }
 
-func applySecret(s *setup) {
+func applySecret(s *Setup) {
 	const secret = "the-secret-of-every-set-up-in-a-test"
-	if !s.has("from-0.4.0") && !s.has("from-0.5.0") { // doctor checks that each server presents it
-		s.set("tls.extra_names", []string{"shared.example.com"})
+	if !s.Has("from-0.4.0") && !s.Has("from-0.5.0") { // doctor checks that each server presents it
+		s.Set("tls.extra_names", []string{"shared.example.com"})
 	}
-	s.eachHost(func(m *member) error {
-		m.set("tls.secret", secret)
-		m.set("tls.extra_names", []string{"db.example.com", "192.0.2.1"})
-		m.set("restapi.monitor", map[string]any{"username": "monitor", "password": "only-for-reading"})
-		if store, ok := s.Store.(*testcluster.EmbedEtcd); ok && m == s.members[0] {
+	s.EachHost(func(m *Member) error {
+		m.Set("tls.secret", secret)
+		m.Set("tls.extra_names", []string{"db.example.com", "192.0.2.1"})
+		m.Set("restapi.monitor", map[string]any{"username": "monitor", "password": "only-for-reading"})
+		if store, ok := s.Store.(*testcluster.EmbedEtcd); ok && m == s.Members[0] {
 			return store.UseSecret(secret)
 		}
 		return nil
 	})
 }
 
-func applyPasswordFiles(s *setup) {
-	s.eachHost(func(m *member) error {
+func applyPasswordFiles(s *Setup) {
+	s.EachHost(func(m *Member) error {
 		for role, password := range map[string]string{
 			"superuser": testcluster.SuperuserPassword, "replication": testcluster.ReplicationPassword,
 		} {
@@ -102,31 +102,31 @@ func applyPasswordFiles(s *setup) {
 			if err != nil {
 				return err
 			}
-			m.set("postgresql.authentication."+role+".password", nil)
-			m.set("postgresql.authentication."+role+".password_file", file)
+			m.Set("postgresql.authentication."+role+".password", nil)
+			m.Set("postgresql.authentication."+role+".password_file", file)
 		}
 		return nil
 	})
 }
 
-func applyAddressCertificate(m *member) (*testcluster.TLSFiles, error) {
-	return m.s.Authority.Issue(m.Host, m.Host)
+func applyAddressCertificate(m *Member) (*testcluster.TLSFiles, error) {
+	return m.Setup.Authority.Issue(m.Host, m.Host)
 }
 
-func applyCommonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
-	return m.s.Authority.IssueCommonName(m.Host)
+func applyCommonNameCertificate(m *Member) (*testcluster.TLSFiles, error) {
+	return m.Setup.Authority.IssueCommonName(m.Host)
 }
 
-func withTLS(s *setup, serverCertificate func(*member) (*testcluster.TLSFiles, error)) {
+func withTLS(s *Setup, serverCertificate func(*Member) (*testcluster.TLSFiles, error)) {
 	s.hbaRules = []string{
 		s.hbaRules[0],
 		"hostssl replication all all cert",
 		"hostssl all all all scram-sha-256 clientcert=verify-full",
 	}
-	s.options.EtcdTLS = func(a *testcluster.Authority, address string) (*testcluster.TLSFiles, error) {
+	s.ClusterOptions.EtcdTLS = func(a *testcluster.Authority, address string) (*testcluster.TLSFiles, error) {
 		return a.Issue("etcd", address)
 	}
-	s.eachHost(func(m *member) error {
+	s.EachHost(func(m *Member) error {
 		server, err := serverCertificate(m)
 		if err != nil {
 			return err
@@ -137,7 +137,7 @@ func withTLS(s *setup, serverCertificate func(*member) (*testcluster.TLSFiles, e
 }
 
 // installKey copies a key to the host, with the owner and mode that PostgreSQL demands.
-func (m *member) installKey(name, key string) (string, error) {
+func (m *Member) installKey(name, key string) (string, error) {
 	text, err := os.ReadFile(key)
 	if err != nil {
 		return "", err
@@ -146,19 +146,19 @@ func (m *member) installKey(name, key string) (string, error) {
 	return file, errors.Join(err, os.Chmod(file, 0o600))
 }
 
-func (m *member) servePostgresTLS(files *testcluster.TLSFiles) error {
+func (m *Member) servePostgresTLS(files *testcluster.TLSFiles) error {
 	key, err := m.installKey("server", files.Key)
-	m.set("postgresql.parameters.ssl", "on")
-	m.set("postgresql.parameters.ssl_ca_file", files.CA)
-	m.set("postgresql.parameters.ssl_cert_file", files.Cert)
-	m.set("postgresql.parameters.ssl_key_file", key)
+	m.Set("postgresql.parameters.ssl", "on")
+	m.Set("postgresql.parameters.ssl_ca_file", files.CA)
+	m.Set("postgresql.parameters.ssl_cert_file", files.Cert)
+	m.Set("postgresql.parameters.ssl_key_file", key)
 	return err
 }
 
 // logInWithTLS gives a role of postgresql.authentication its certificate. Clients use the
 // superuser's.
-func (m *member) logInWithTLS(role, user string) error {
-	files, err := m.s.Authority.IssueCommonName(user)
+func (m *Member) logInWithTLS(role, user string) error {
+	files, err := m.Setup.Authority.IssueCommonName(user)
 	if err != nil {
 		return err
 	}
@@ -169,33 +169,33 @@ func (m *member) logInWithTLS(role, user string) error {
 	cert, errCert := m.WriteFile(user+".crt", string(text))
 	key, errKey := m.installKey(user, files.Key)
 	section := "postgresql.authentication." + role
-	m.set(section+".sslmode", "verify-full")
-	m.set(section+".sslrootcert", files.CA)
-	m.set(section+".sslcert", cert)
-	m.set(section+".sslkey", key)
+	m.Set(section+".sslmode", "verify-full")
+	m.Set(section+".sslrootcert", files.CA)
+	m.Set(section+".sslcert", cert)
+	m.Set(section+".sslkey", key)
 	if err := errors.Join(errCert, errKey); err != nil || role != "superuser" {
 		return err
 	}
-	m.s.loginOptions = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
-	return m.s.UseClientCertificate(&testcluster.TLSFiles{Cert: cert, Key: key})
+	m.Setup.loginOptions = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
+	return m.Setup.UseClientCertificate(&testcluster.TLSFiles{Cert: cert, Key: key})
 }
 
-func (m *member) useTLSBetweenAgents() error {
-	files, err := m.s.Authority.Issue("agent-"+m.Host, m.Host)
+func (m *Member) useTLSBetweenAgents() error {
+	files, err := m.Setup.Authority.Issue("agent-"+m.Host, m.Host)
 	if err != nil {
 		return err
 	}
 	m.Scheme = "https"
-	m.set("restapi.cafile", files.CA)
-	m.set("restapi.certfile", files.Cert)
-	m.set("restapi.keyfile", files.Key)
-	m.set("restapi.verify_client", "required")
-	m.set("ctl", map[string]any{"cacert": files.CA, "certfile": files.Cert, "keyfile": files.Key})
-	if m.s.Kind == testcluster.EtcdStore {
-		m.set("etcd3.protocol", "https")
-		m.set("etcd3.cacert", files.CA)
-		m.set("etcd3.cert", files.Cert)
-		m.set("etcd3.key", files.Key)
+	m.Set("restapi.cafile", files.CA)
+	m.Set("restapi.certfile", files.Cert)
+	m.Set("restapi.keyfile", files.Key)
+	m.Set("restapi.verify_client", "required")
+	m.Set("ctl", map[string]any{"cacert": files.CA, "certfile": files.Cert, "keyfile": files.Key})
+	if m.Setup.Kind == testcluster.EtcdStore {
+		m.Set("etcd3.protocol", "https")
+		m.Set("etcd3.cacert", files.CA)
+		m.Set("etcd3.cert", files.Cert)
+		m.Set("etcd3.key", files.Key)
 	}
 	return nil
 }

@@ -18,13 +18,13 @@ import (
 
 // archiveTraits are WAL archives that all members share.
 func archiveTraits() []Trait {
-	withPgBackRest := func(name, about string, apply func(*setup)) Trait {
-		return Trait{Name: name, About: about, choice: "archive", needs: needsPgBackRest, apply: apply}
+	withPgBackRest := func(name, about string, apply func(*Setup)) Trait {
+		return Trait{Name: name, About: about, Choice: "archive", needs: needsPgBackRest, Apply: apply}
 	}
 	return []Trait{
-		{Name: "archive", About: "WAL is copied to a shared folder", choice: "archive", apply: applyCopyArchive},
-		withPgBackRest("pgbackrest", "pgBackRest, which also makes the standbys", func(s *setup) { pgBackRest(s, "") }),
-		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *setup) { pgBackRest(s, asynchronous) }),
+		{Name: "archive", About: "WAL is copied to a shared folder", Choice: "archive", Apply: applyCopyArchive},
+		withPgBackRest("pgbackrest", "pgBackRest, which also makes the standbys", func(s *Setup) { pgBackRest(s, "") }),
+		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *Setup) { pgBackRest(s, asynchronous) }),
 		withPgBackRest("pgbackrest-failing", "the same; it takes no WAL during each operation", failingPgBackRest),
 	}
 }
@@ -34,18 +34,18 @@ const (
 	asynchronous  = "archive-async=y" // an option of pgBackRest
 )
 
-func (s *setup) archiveDir() string { return filepath.Join(s.Dir, archiveFolder) }
+func (s *Setup) ArchiveDir() string { return filepath.Join(s.Dir, archiveFolder) }
 
-func (m *member) archiveWith(push, get string) {
-	m.set("postgresql.parameters.archive_mode", "on")
-	m.set("postgresql.parameters.archive_command", push)
-	m.set("postgresql.recovery_conf.restore_command", get)
+func (m *Member) archiveWith(push, get string) {
+	m.Set("postgresql.parameters.archive_mode", "on")
+	m.Set("postgresql.parameters.archive_command", push)
+	m.Set("postgresql.recovery_conf.restore_command", get)
 }
 
 // applyCopyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's
 // manual asks.
-func applyCopyArchive(s *setup) {
-	s.eachHost(func(m *member) error {
+func applyCopyArchive(s *Setup) {
+	s.EachHost(func(m *Member) error {
 		dir, err := s.MakeDir(archiveFolder)
 		push := fmt.Sprintf("cmp -s %%p %[1]s/%%f || { test ! -f %[1]s/%%f && cp %%p %[2]s && mv %[2]s %[1]s/%%f; }",
 			dir, m.Dir+"/archiving.$$")
@@ -55,16 +55,16 @@ func applyCopyArchive(s *setup) {
 	s.checkArchive(func(name string) string { return name })
 }
 
-// oldestPgBackRest is the first release that knows a version of PostgreSQL (source: its release
+// OldestPgBackRest is the first release that knows a version of PostgreSQL (source: its release
 // notes). For 19, it is the one for beta 3.
-var oldestPgBackRest = map[int]string{14: "2.35", 15: "2.41", 16: "2.46", 17: "2.53", 18: "2.55", 19: "2.59.1"}
+var OldestPgBackRest = map[int]string{14: "2.35", 15: "2.41", 16: "2.46", 17: "2.53", 18: "2.55", 19: "2.59.1"}
 
 func (m Machine) pgBackRest() string { return cmp.Or(m.PgBackRest, "pgbackrest") }
 
 // ErrOldPgBackRest says that pgBackRest is installed, but older than a server of the machine.
 var ErrOldPgBackRest = errors.New("pgBackRest is too old")
 
-func (m Machine) pgBackRestVersion() (string, error) {
+func (m Machine) PgBackRestVersion() (string, error) {
 	out, err := exec.Command(m.pgBackRest(), "version").Output()
 	if err != nil {
 		return "", fmt.Errorf("run pgBackRest: %w (hint: install pgbackrest, or set PGBACKREST)", err)
@@ -73,12 +73,12 @@ func (m Machine) pgBackRestVersion() (string, error) {
 }
 
 func needsPgBackRest(m Machine) error {
-	version, err := m.pgBackRestVersion()
+	version, err := m.PgBackRestVersion()
 	if err != nil {
 		return err
 	}
 	for _, p := range m.Postgres {
-		if version < oldestPgBackRest[p.Major] {
+		if version < OldestPgBackRest[p.Major] {
 			return fmt.Errorf("%w: %s does not know PostgreSQL %d (hint: set PGBACKREST to a newer one)",
 				ErrOldPgBackRest, version, p.Major)
 		}
@@ -86,17 +86,17 @@ func needsPgBackRest(m Machine) error {
 	return nil
 }
 
-func (m *member) pgBackRest(args string) string {
-	return fmt.Sprintf("%s --config=%s/pgbackrest.conf --stanza=main %s", m.s.machine.pgBackRest(), m.Dir, args)
+func (m *Member) pgBackRest(args string) string {
+	return fmt.Sprintf("%s --config=%s/pgbackrest.conf --stanza=main %s", m.Setup.Machine.pgBackRest(), m.Dir, args)
 }
 
-func pgBackRest(s *setup, option string) {
-	s.eachHost(func(m *member) error { return m.configurePgBackRest(option) })
+func pgBackRest(s *Setup, option string) {
+	s.EachHost(func(m *Member) error { return m.configurePgBackRest(option) })
 	s.atStart(func(ctx context.Context) error {
 		for _, command := range []string{"stanza-create", "--type=full --start-fast backup"} {
 			// An asynchronous archive-push may hold pgBackRest's lock.
-			err := s.await(ctx, "pgBackRest's "+command, func(ctx context.Context) error {
-				_, err := s.primary().run(ctx, strings.Fields(s.primary().pgBackRest(command))...)
+			err := s.Await(ctx, "pgBackRest's "+command, func(ctx context.Context) error {
+				_, err := s.Primary().Output(ctx, strings.Fields(s.Primary().pgBackRest(command))...)
 				return err
 			})
 			if err != nil {
@@ -113,8 +113,8 @@ func pgBackRest(s *setup, option string) {
 	})
 }
 
-func (m *member) configurePgBackRest(option string) error {
-	repository, err := m.s.MakeDir(archiveFolder)
+func (m *Member) configurePgBackRest(option string) error {
+	repository, err := m.Setup.MakeDir(archiveFolder)
 	if err != nil {
 		return err
 	}
@@ -127,22 +127,22 @@ func (m *member) configurePgBackRest(option string) error {
 		"pg1-path=" + m.dataDir, fmt.Sprintf("pg1-port=%d", m.PGPort), "pg1-socket-path=" + m.SocketDir,
 		"pg1-user=postgres",
 	}
-	if m.walDir != "" {
-		lines = append(lines, "link-map=pg_wal="+m.walDir)
+	if m.WalDir != "" {
+		lines = append(lines, "link-map=pg_wal="+m.WalDir)
 	}
 	m.archiveWith(m.pgBackRest("archive-push %p"), m.pgBackRest(`archive-get %f "%p"`))
-	m.set("postgresql.backup_tool", "pgbackrest")
-	m.set("postgresql.backup_tool_command", m.pgBackRest(""))
-	m.set("postgresql.create_replica_methods", []string{"pgbackrest", "basebackup"})
-	m.set("postgresql.pgbackrest", map[string]any{"command": m.pgBackRest("restore"), "no_params": true})
+	m.Set("postgresql.backup_tool", "pgbackrest")
+	m.Set("postgresql.backup_tool_command", m.pgBackRest(""))
+	m.Set("postgresql.create_replica_methods", []string{"pgbackrest", "basebackup"})
+	m.Set("postgresql.pgbackrest", map[string]any{"command": m.pgBackRest("restore"), "no_params": true})
 	_, err = m.WriteFile("pgbackrest.conf", strings.Join(lines, "\n")+"\n")
 	return err
 }
 
 // failingPgBackRest closes the repository for writing, so that each operation meets unarchived WAL.
-func failingPgBackRest(s *setup) {
+func failingPgBackRest(s *Setup) {
 	setMode := func(mode fs.FileMode) error {
-		return filepath.WalkDir(s.archiveDir(), func(path string, entry fs.DirEntry, err error) error {
+		return filepath.WalkDir(s.ArchiveDir(), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.IsDir() {
 				return err
 			}
@@ -153,10 +153,10 @@ func failingPgBackRest(s *setup) {
 		if err := setMode(0o550); err != nil {
 			return err
 		}
-		return s.primary().exec(ctx, "select pg_switch_wal()")
+		return s.Primary().Execute(ctx, "select pg_switch_wal()")
 	}
 	s.eachOperation(fail, func(context.Context) error { return setMode(0o750) })
-	s.cleanUp = append(s.cleanUp, func() { _ = setMode(0o750) }) // else the folder may stay behind
+	s.CleanUp = append(s.CleanUp, func() { _ = setMode(0o750) }) // else the folder may stay behind
 	s.allowWarning("component=archive")
 	s.allowLogged(finding.ArchiveFails, finding.ArchiveBacklog, finding.WALNotArchived)
 	pgBackRest(s, asynchronous)

@@ -12,15 +12,15 @@ import (
 // and then the others move over, as the manual says.
 func originTraits() []Trait {
 	const emptyConfigDir = "the predecessor makes no usable standby with a config_dir that has no files"
-	patroni := originTrait("from-patroni", "patroni", (*setup).moveFromPatroni)
+	patroni := originTrait("from-patroni", "patroni", (*Setup).moveFromPatroni)
 	patroni.excludes = map[string]string{
 		"embedetcd":       "Patroni has no embedded etcd",
 		"long-names":      "Patroni makes no standby with such a name synchronous",
 		"config-dir":      emptyConfigDir,
 		"config-dir-made": emptyConfigDir,
 	}
-	first := originTrait("from-0.1.0", "732c243", (*setup).upgrade)
-	second := originTrait("from-0.2.0", "c1d8c39", (*setup).upgrade)
+	first := originTrait("from-0.1.0", "732c243", (*Setup).upgrade)
+	second := originTrait("from-0.2.0", "c1d8c39", (*Setup).upgrade)
 	second.excludes = map[string]string{
 		"config-dir":      emptyConfigDir,
 		"config-dir-made": emptyConfigDir,
@@ -34,11 +34,11 @@ func originTraits() []Trait {
 	}
 	return []Trait{
 		patroni, first, second,
-		originTrait("from-0.3.0", "858ce62f", (*setup).upgrade),
-		originTrait("from-0.4.0", "a7129f04", (*setup).upgrade),
-		originTrait("from-0.5.0", "7e98a92a", (*setup).upgrade),
-		originTrait("from-0.6.0", "318892b2", (*setup).upgrade),
-		originTrait("from-0.7.0", "eed64503", (*setup).upgrade),
+		originTrait("from-0.3.0", "858ce62f", (*Setup).upgrade),
+		originTrait("from-0.4.0", "a7129f04", (*Setup).upgrade),
+		originTrait("from-0.5.0", "7e98a92a", (*Setup).upgrade),
+		originTrait("from-0.6.0", "318892b2", (*Setup).upgrade),
+		originTrait("from-0.7.0", "eed64503", (*Setup).upgrade),
 	}
 }
 
@@ -58,7 +58,7 @@ func originTrait(name, predecessor string, move action) Trait {
 	return Trait{
 		Name:   name,
 		About:  "the cluster is taken over, one member at a time",
-		choice: "predecessor",
+		Choice: "predecessor",
 		masks:  true,
 		needs: func(m Machine) error {
 			if _, ok := m.Predecessors[predecessor]; !ok {
@@ -66,10 +66,10 @@ func originTrait(name, predecessor string, move action) Trait {
 			}
 			return nil
 		},
-		apply: func(s *setup) {
-			s.predecessor = new(s.machine.Predecessors[predecessor])
+		Apply: func(s *Setup) {
+			s.predecessor = new(s.Machine.Predecessors[predecessor])
 			s.takeOver = func(ctx context.Context) error {
-				s.turn.hadPredecessor = true
+				s.Turn.hadPredecessor = true
 				return move(s, ctx)
 			}
 		},
@@ -77,18 +77,18 @@ func originTrait(name, predecessor string, move action) Trait {
 }
 
 // oldStandbys are the standbys that the predecessor runs.
-func (s *setup) oldStandbys() []*member {
-	var old []*member
-	for _, m := range s.members[:len(s.members)-1] {
-		if m != s.turn.leader {
+func (s *Setup) oldStandbys() []*Member {
+	var old []*Member
+	for _, m := range s.Members[:len(s.Members)-1] {
+		if m != s.Turn.Leader {
 			old = append(old, m)
 		}
 	}
 	return old
 }
 
-func (s *setup) moveFromPatroni(ctx context.Context) error {
-	leader := s.turn.leader
+func (s *Setup) moveFromPatroni(ctx context.Context) error {
+	leader := s.Turn.Leader
 	for _, m := range s.oldStandbys() {
 		if err := m.replaceAgent(ctx); err != nil {
 			return err
@@ -98,43 +98,43 @@ func (s *setup) moveFromPatroni(ctx context.Context) error {
 	if err := s.awaitChecks(ctx, Healed); err != nil {
 		return err
 	}
-	if err := s.await(ctx, "Patroni to name a candidate in /sync", s.hasVotingCandidate); err != nil {
+	if err := s.Await(ctx, "Patroni to name a candidate in /sync", s.hasVotingCandidate); err != nil {
 		return err
 	}
-	if err := s.switchover(ctx, s.candidate(ctx)); err != nil {
+	if err := s.switchover(ctx, s.Candidate(ctx)); err != nil {
 		return err
 	}
-	return runSteps(ctx, s.awaitStreaming, leader.replaceAgent)
+	return RunSteps(ctx, s.awaitStreaming, leader.replaceAgent)
 }
 
 // hasVotingCandidate checks that the candidate is in /sync. In a synchronous mode Patroni refuses a
 // switchover to any other member, and adds a restarted one only after a loop or two.
-func (s *setup) hasVotingCandidate(ctx context.Context) error {
-	m := s.candidate(ctx)
-	if !s.synchronous || s.source != nil || m.respondsOK(ctx, "/sync") || m.respondsOK(ctx, "/quorum") {
+func (s *Setup) hasVotingCandidate(ctx context.Context) error {
+	m := s.Candidate(ctx)
+	if !s.Synchronous || s.source != nil || m.RespondsOK(ctx, "/sync") || m.RespondsOK(ctx, "/quorum") {
 		return nil
 	}
 	return fmt.Errorf("%s is not in it", m.Name)
 }
 
 // replaceAgent stops a standby's agent cleanly, and starts the one under test.
-func (m *member) replaceAgent(ctx context.Context) error {
+func (m *Member) replaceAgent(ctx context.Context) error {
 	if err := m.stop(ctx); err != nil {
 		return err
 	}
-	if err := m.Install(m.s.machine.Programs); err != nil {
+	if err := m.Install(m.Setup.Machine.Programs); err != nil {
 		return err
 	}
 	if err := m.start(ctx); err != nil {
 		return err
 	}
-	return m.s.awaitStreaming(ctx)
+	return m.Setup.awaitStreaming(ctx)
 }
 
 // upgrade replaces the agents without a stop of the servers, the leader's last.
-func (s *setup) upgrade(ctx context.Context) error {
-	for _, m := range append(s.oldStandbys(), s.turn.leader) {
-		if err := m.Install(s.machine.Programs); err != nil {
+func (s *Setup) upgrade(ctx context.Context) error {
+	for _, m := range append(s.oldStandbys(), s.Turn.Leader) {
+		if err := m.Install(s.Machine.Programs); err != nil {
 			return err
 		}
 		if err := m.restartAgent(ctx); err != nil {

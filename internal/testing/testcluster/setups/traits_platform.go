@@ -27,11 +27,11 @@ func storeTrait(kind testcluster.Kind) Trait {
 	return Trait{
 		Name:   string(kind),
 		About:  "the store; without such a trait it is etcd",
-		choice: "store",
-		apply: func(s *setup) {
-			s.options.Kind = kind
+		Choice: "store",
+		Apply: func(s *Setup) {
+			s.ClusterOptions.Kind = kind
 			if kind == testcluster.ConsulStore {
-				s.set("ttl", 20) // the least that it grants
+				s.Set("ttl", 20) // the least that it grants
 			}
 			if kind == testcluster.EmbedEtcdStore {
 				// It is logged when it repeats, and the operations stop agents within seconds.
@@ -46,11 +46,11 @@ func versionTrait(major int) Trait {
 	return Trait{
 		Name:   fmt.Sprintf("postgres%d", major),
 		About:  "the version; without such a trait it is the first of PG_BINS",
-		choice: "version",
+		Choice: "version",
 		needs: func(m Machine) error {
 			_, err := m.postgres(major)
 			return err
 		},
-		apply: func(s *setup) { s.postgres, _ = s.machine.postgres(major) }, // needs has found it
+		Apply: func(s *Setup) { s.Postgres, _ = s.Machine.postgres(major) }, // needs has found it
 	}
 }

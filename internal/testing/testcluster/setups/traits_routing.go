@@ -23,8 +23,8 @@ func pgBouncerTrait() Trait {
 			_, err := routetest.FindPgBouncer()
 			return err
 		},
-		apply: func(s *setup) {
-			s.set("tanist.drain_timeout", 10) // the machine may be busy
+		Apply: func(s *Setup) {
+			s.Set("tanist.drain_timeout", 10) // the machine may be busy
 			r := &routedClients{s: s}
 			s.eachOperation(r.begin, r.end)
 			s.check(Answered, "no error through PgBouncer", func(context.Context) error { return r.failure })
@@ -34,7 +34,7 @@ func pgBouncerTrait() Trait {
 
 // routedClients write through a PgBouncer during each operation.
 type routedClients struct {
-	s       *setup
+	s       *Setup
 	bouncer *routetest.PgBouncer
 	pool    *pgxpool.Pool
 	writers *routetest.Writers
@@ -43,7 +43,7 @@ type routedClients struct {
 
 // begin starts PgBouncer before the first operation that it sees: a predecessor warns no router.
 func (r *routedClients) begin(ctx context.Context) error {
-	waiting, cancel := r.s.withTimeout(ctx)
+	waiting, cancel := r.s.WithTimeout(ctx)
 	defer cancel()
 	if r.bouncer == nil {
 		if err := r.startPgBouncer(waiting); err != nil {
@@ -56,12 +56,12 @@ func (r *routedClients) begin(ctx context.Context) error {
 }
 
 // routerTLS returns what PgBouncer and its follower need to get in.
-func (s *setup) routerTLS(ctx context.Context) (settings, follower string, err error) {
+func (s *Setup) routerTLS(ctx context.Context) (settings, follower string, err error) {
 	const restapiText = "restapi: {cacert: %s, certfile: %s, keyfile: %s}"
-	m := s.turn.leader
-	if s.has("secret") {
+	m := s.Turn.Leader
+	if s.Has("secret") {
 		dir := m.Dir + "/router"
-		_, err := m.ctl(ctx, "certificate", dir, "--client", "router")
+		_, err := m.RunCtl(ctx, "certificate", dir, "--client", "router")
 		members := strings.ReplaceAll(strings.Join(routetest.Members(s.Cluster), ", "), "http:", "https:")
 		restapi := fmt.Sprintf(restapiText, dir+"/ca.crt", dir+"/router.crt", dir+"/router.key")
 		return "", restapi + "\nmembers: [" + members + "]", err // the later key counts
@@ -84,7 +84,7 @@ func (r *routedClients) startPgBouncer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.primary().exec(ctx, routetest.CreateTable); err != nil {
+	if err := s.Primary().Execute(ctx, routetest.CreateTable); err != nil {
 		return err
 	}
 	if err := s.awaitStreaming(ctx); err != nil { // now no failover may lose the table
@@ -94,15 +94,15 @@ func (r *routedClients) startPgBouncer(ctx context.Context) error {
 		return err
 	}
 	if r.pool, err = r.bouncer.Pool(context.WithoutCancel(ctx), "postgres"); err == nil {
-		s.cleanUp = append(s.cleanUp, r.pool.Close)
+		s.CleanUp = append(s.CleanUp, r.pool.Close)
 	}
 	return err
 }
 
 func (r *routedClients) end(ctx context.Context) error {
-	ctx, cancel := r.s.withTimeout(ctx)
+	ctx, cancel := r.s.WithTimeout(ctx)
 	defer cancel()
-	if err := r.bouncer.AwaitResumedOn(ctx, r.s.turn.leader.Node); err != nil {
+	if err := r.bouncer.AwaitResumedOn(ctx, r.s.Turn.Leader.Node); err != nil {
 		return err
 	}
 	if err := r.writers.AwaitCommit(ctx); err != nil {
@@ -110,7 +110,7 @@ func (r *routedClients) end(ctx context.Context) error {
 	}
 	r.writers.Stop()
 	r.failure = nil
-	if _, errs := r.writers.Results(); !r.s.turn.crashed && r.s.turn.lostHost == nil {
+	if _, errs := r.writers.Results(); !r.s.Turn.crashed && r.s.Turn.LostHost == nil {
 		r.failure = errors.Join(errs...)
 	}
 	return nil

@@ -18,19 +18,19 @@ import (
 func slotTraits() []Trait {
 	needsPrimary := map[string]string{"standby-cluster": "its consumer needs a primary"}
 	return []Trait{
-		{Name: "slots", About: "a physical and a logical slot that the agent makes", apply: applyOwnSlots},
-		{Name: "slots-adopted", About: "such slots, made by hand and then named in slots", apply: applyAdoptedSlots},
+		{Name: "slots", About: "a physical and a logical slot that the agent makes", Apply: applyOwnSlots},
+		{Name: "slots-adopted", About: "such slots, made by hand and then named in slots", Apply: applyAdoptedSlots},
 		{
 			Name:     "receivewal",
 			About:    "pg_receivewal with a permanent slot",
 			excludes: needsPrimary,
-			apply:    applyReceiveWAL,
+			Apply:    applyReceiveWAL,
 		},
 		{
 			Name:     "subscriber",
 			About:    "a server with a logical subscription",
 			excludes: needsPrimary,
-			apply:    applySubscriber,
+			Apply:    applySubscriber,
 		},
 	}
 }
@@ -41,18 +41,18 @@ func logicalSlot(plugin string) map[string]any {
 	return map[string]any{"type": "logical", "database": "postgres", "plugin": plugin}
 }
 
-func applyOwnSlots(s *setup) {
-	s.set("slots.own_physical", physicalSlot())
+func applyOwnSlots(s *Setup) {
+	s.Set("slots.own_physical", physicalSlot())
 	s.consumePhysical("own_physical")
 	if s.source == nil { // a standby cluster has no logical slots
-		s.set("slots.own_logical", logicalSlot("test_decoding"))
+		s.Set("slots.own_logical", logicalSlot("test_decoding"))
 		s.consumeLogical("own_logical")
 	}
 }
 
-func applyAdoptedSlots(s *setup) {
+func applyAdoptedSlots(s *Setup) {
 	// Patroni drops a slot that it does not know.
-	s.set("ignore_slots", []any{map[string]any{"name": "adopted_physical"}, map[string]any{"name": "adopted_logical"}})
+	s.Set("ignore_slots", []any{map[string]any{"name": "adopted_physical"}, map[string]any{"name": "adopted_logical"}})
 	statements := []string{"select pg_create_physical_replication_slot('adopted_physical', true)"}
 	slots := map[string]any{"adopted_physical": physicalSlot()}
 	if s.source == nil {
@@ -60,10 +60,10 @@ func applyAdoptedSlots(s *setup) {
 		slots["adopted_logical"] = logicalSlot("test_decoding")
 	}
 	s.atStart(func(ctx context.Context) error {
-		if err := s.turn.leader.exec(ctx, statements...); err != nil {
+		if err := s.Turn.Leader.Execute(ctx, statements...); err != nil {
 			return err
 		}
-		return s.patch(ctx, map[string]any{"slots": slots, "ignore_slots": nil})
+		return s.Patch(ctx, map[string]any{"slots": slots, "ignore_slots": nil})
 	})
 	s.consumePhysical("adopted_physical")
 	if s.source == nil {
@@ -71,94 +71,94 @@ func applyAdoptedSlots(s *setup) {
 	}
 }
 
-// patch changes the settings of the running cluster.
-func (s *setup) patch(ctx context.Context, change map[string]any) error {
+// Patch changes the settings of the running cluster.
+func (s *Setup) Patch(ctx context.Context, change map[string]any) error {
 	text, err := json.Marshal(change)
 	if err != nil {
 		return err
 	}
-	m := s.turn.leader
+	m := s.Turn.Leader
 	file, err := m.WriteFile("change.json", string(text))
 	if err != nil {
 		return err
 	}
-	_, err = m.ctl(ctx, "edit-config", "--apply", file, "--force")
+	_, err = m.RunCtl(ctx, "edit-config", "--apply", file, "--force")
 	return err
 }
 
-func (s *setup) consumePhysical(slot string) {
+func (s *Setup) consumePhysical(slot string) {
 	s.checkPhysicalSlot(slot, func(ctx context.Context) error {
-		_, err := s.turn.leader.queryValue(ctx, `select pg_replication_slot_advance(slot_name, '%[2]s')
-			from pg_replication_slots where slot_name = '%[1]s' and restart_lsn < '%[2]s'`, slot, s.turn.targetLSN)
+		_, err := s.Turn.Leader.QueryValue(ctx, `select pg_replication_slot_advance(slot_name, '%[2]s')
+			from pg_replication_slots where slot_name = '%[1]s' and restart_lsn < '%[2]s'`, slot, s.Turn.TargetLSN)
 		return err
 	})
 }
 
-func (s *setup) consumeLogical(slot string) {
+func (s *Setup) consumeLogical(slot string) {
 	s.checkLogicalSlot(slot, func(ctx context.Context) error {
-		_, err := s.turn.leader.queryValue(ctx,
+		_, err := s.Turn.Leader.QueryValue(ctx,
 			"select count(*) from pg_logical_slot_get_changes('%s', null, null)", slot)
 		return err
 	})
 }
 
-func (s *setup) checkLogicalSlot(slot string, consume step) {
+func (s *Setup) checkLogicalSlot(slot string, consume Step) {
 	s.setParameter("wal_level", "logical")
 	s.atStart(func(ctx context.Context) error { return s.awaitSlot(ctx, slot) })
-	moves := s.slotMoves(slot, "confirmed_flush_lsn", consume)
+	moves := s.SlotMoves(slot, "confirmed_flush_lsn", consume)
 	s.check(Healed, "the slot "+slot+" to move", func(ctx context.Context) error {
 		err := moves(ctx)
 		if err == nil {
 			return nil
 		}
 		// A copy begins at a record of the running transactions, which comes only every 15 s.
-		if s.postgres.Major >= 16 {
-			return errors.Join(err, s.turn.leader.exec(ctx, "select pg_log_standby_snapshot()"))
+		if s.Postgres.Major >= 16 {
+			return errors.Join(err, s.Turn.Leader.Execute(ctx, "select pg_log_standby_snapshot()"))
 		}
-		return errors.Join(err, s.turn.leader.exec(ctx, "checkpoint"))
+		return errors.Join(err, s.Turn.Leader.Execute(ctx, "checkpoint"))
 	})
 	// A standby without the slot gets its file, which PostgreSQL reads only when it starts.
-	s.allowRestarts(func(m *member) int {
-		if m.mayLead() && (s.turn.number == 1 || m == s.turn.cloned || s.turn.lostHost != nil) {
+	s.allowRestarts(func(m *Member) int {
+		if m.mayLead() && (s.Turn.Number == 1 || m == s.Turn.cloned || s.Turn.LostHost != nil) {
 			return 1
 		}
 		return 0
 	})
 }
 
-func (s *setup) awaitSlot(ctx context.Context, slot string) error {
-	return s.await(ctx, "the slot "+slot, func(ctx context.Context) error {
-		return s.turn.leader.expectValue(ctx, "1", `select count(*) from pg_replication_slots
+func (s *Setup) awaitSlot(ctx context.Context, slot string) error {
+	return s.Await(ctx, "the slot "+slot, func(ctx context.Context) error {
+		return s.Turn.Leader.ExpectValue(ctx, "1", `select count(*) from pg_replication_slots
 			where slot_name = '%s' and (slot_type = 'physical' or confirmed_flush_lsn is not null)`, slot)
 	})
 }
 
-func (s *setup) checkPhysicalSlot(slot string, consume step) {
-	s.check(Healed, "the slot "+slot+" to move", s.slotMoves(slot, "restart_lsn", consume))
+func (s *Setup) checkPhysicalSlot(slot string, consume Step) {
+	s.check(Healed, "the slot "+slot+" to move", s.SlotMoves(slot, "restart_lsn", consume))
 }
 
-// slotMoves demands that the slot reaches the mark on each member that may lead. consume may be
+// SlotMoves demands that the slot reaches the mark on each member that may lead. consume may be
 // nil.
-func (s *setup) slotMoves(slot, position string, consume step) step {
+func (s *Setup) SlotMoves(slot, position string, consume Step) Step {
 	return func(ctx context.Context) error {
-		if err := runSteps(ctx, consume); err != nil {
+		if err := RunSteps(ctx, consume); err != nil {
 			return err
 		}
-		for _, m := range s.members {
+		for _, m := range s.Members {
 			if !m.mayLead() {
 				continue
 			}
-			at, err := m.queryValue(ctx,
+			at, err := m.QueryValue(ctx,
 				`select case when %[1]s >= '%[2]s' then 'moved' else format('at %%s', %[1]s) end
 				from pg_replication_slots where slot_name = '%[3]s' and not temporary`,
-				position, s.turn.targetLSN, slot)
+				position, s.Turn.TargetLSN, slot)
 			switch {
 			case err != nil:
 				return err
 			case at == "":
 				return fmt.Errorf("%s does not have it", m.Name)
 			case at != "moved":
-				return fmt.Errorf("on %s it is %s, before %s", m.Name, at, s.turn.targetLSN)
+				return fmt.Errorf("on %s it is %s, before %s", m.Name, at, s.Turn.TargetLSN)
 			}
 		}
 		return nil
@@ -168,10 +168,10 @@ func (s *setup) slotMoves(slot, position string, consume step) step {
 // slowConsumerWarning is logged when a consumer delays a stop by half a second (guarantee C15).
 const slowConsumerWarning = "event=consumer-ended"
 
-// consumerDSN finds the primary among all members, and gives up a host that has vanished.
-func (s *setup) consumerDSN() string {
+// ConsumerDSN finds the primary among all members, and gives up a host that has vanished.
+func (s *Setup) ConsumerDSN() string {
 	var hosts, ports []string
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		hosts, ports = append(hosts, m.Host), append(ports, strconv.Itoa(m.PGPort))
 	}
 	return fmt.Sprintf("host=%s port=%s user=postgres password=%s target_session_attrs=primary "+
@@ -179,9 +179,9 @@ func (s *setup) consumerDSN() string {
 		strings.Join(hosts, ","), strings.Join(ports, ","), testcluster.SuperuserPassword, s.loginOptions)
 }
 
-func applyReceiveWAL(s *setup) {
+func applyReceiveWAL(s *Setup) {
 	const slot = "receivewal"
-	s.set("slots."+slot, physicalSlot())
+	s.Set("slots."+slot, physicalSlot())
 	s.allowWarning(slowConsumerWarning)
 	var (
 		log    string
@@ -194,7 +194,7 @@ func applyReceiveWAL(s *setup) {
 		if err != nil {
 			return err
 		}
-		log, ended, err = s.Spawn("receivewal", s.PGBin+"/pg_receivewal", "--dbname", s.consumerDSN(),
+		log, ended, err = s.Spawn("receivewal", s.PGBin+"/pg_receivewal", "--dbname", s.ConsumerDSN(),
 			"--directory", dir, "--slot", slot, "--synchronous", "--status-interval=1")
 		return err
 	}

@@ -13,26 +13,26 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 )
 
-// turn is one operation on a set-up, or a part of one. It records the state before, and the
+// Turn is one operation on a set-up, or a part of one. It records the state before, and the
 // restarts and copies that the operation may cause.
-type turn struct {
-	number       int
-	operation    string
-	leader       *member // the current one: updated as the operation proceeds
-	formerLeader *member // when the turn before began
-	firstLeader  *member // when this one began
-	before       map[*member]*snapshot
-	targetLSN    string // a WAL position after the operation, which all must reach
+type Turn struct {
+	Number       int
+	Operation    string
+	Leader       *Member // the current one: updated as the operation proceeds
+	formerLeader *Member // when the turn before began
+	firstLeader  *Member // when this one began
+	before       map[*Member]*snapshot
+	TargetLSN    string // a WAL position after the operation, which all must reach
 
-	allowedStarts   map[*member]int // of servers, that the operation needs
-	cloned          *member         // gets a new copy
-	lostHost        *member
-	namedCandidate  bool // an operator has made a standby lead that /sync did not prove
+	allowedStarts   map[*Member]int // of servers, that the operation needs
+	cloned          *Member         // gets a new copy
+	LostHost        *Member
+	NamedCandidate  bool // an operator has made a standby lead that /sync did not prove
 	crashed         bool // the leader's server
 	expectsWarnings bool // something was broken on purpose, so warnings are expected
 	hadPredecessor  bool // other programs ran the members: their logs and restarts are not judged
 
-	discards judge.Excuse // the rows that a restore takes back; nil if there was none
+	Discards judge.Excuse // the rows that a restore takes back; nil if there was none
 }
 
 // snapshot is what the judge remembers of a member, to tell afterwards what was done to it.
@@ -47,32 +47,32 @@ type snapshot struct {
 // markerFile names the member. pg_rewind replaces it by that of its source.
 const markerFile = "setups-marker"
 
-func (s *setup) beginTurn() error {
-	leader := s.turn.leader
-	s.turn = &turn{
-		number:        s.turn.number + 1,
-		leader:        leader,
-		formerLeader:  s.turn.firstLeader,
+func (s *Setup) beginTurn() error {
+	leader := s.Turn.Leader
+	s.Turn = &Turn{
+		Number:        s.Turn.Number + 1,
+		Leader:        leader,
+		formerLeader:  s.Turn.firstLeader,
 		firstLeader:   leader,
-		before:        map[*member]*snapshot{},
-		allowedStarts: map[*member]int{},
+		before:        map[*Member]*snapshot{},
+		allowedStarts: map[*Member]int{},
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		before, err := m.snapshot()
 		if err != nil {
 			return fmt.Errorf("look at %s: %w", m.Name, err)
 		}
-		s.turn.before[m] = before
+		s.Turn.before[m] = before
 	}
 	return nil
 }
 
 // mayRewind reports whether m may have diverged: a host was lost, or m has crashed and handed over.
-func (t *turn) mayRewind(m *member) bool {
-	return t.lostHost != nil || t.crashed && m == t.firstLeader && m != t.leader
+func (t *Turn) mayRewind(m *Member) bool {
+	return t.LostHost != nil || t.crashed && m == t.firstLeader && m != t.Leader
 }
 
-func (t *turn) closeSnapshots() {
+func (t *Turn) closeSnapshots() {
 	for _, before := range t.before {
 		if before.version != nil {
 			_ = before.version.Close() // it was only read
@@ -80,7 +80,7 @@ func (t *turn) closeSnapshots() {
 	}
 }
 
-func (m *member) snapshot() (_ *snapshot, err error) {
+func (m *Member) snapshot() (_ *snapshot, err error) {
 	if !m.Running() {
 		return &snapshot{}, nil
 	}
@@ -99,20 +99,20 @@ func (m *member) snapshot() (_ *snapshot, err error) {
 	return now, err
 }
 
-func (m *member) serverStarts() (int, error) {
+func (m *Member) serverStarts() (int, error) {
 	log, err := os.ReadFile(m.serverLog())
 	return bytes.Count(log, []byte("LOG:  starting PostgreSQL")), err
 }
 
 // startsInTurn counts how often the member's server was started since the operation began.
-func (m *member) startsInTurn() (int, error) {
+func (m *Member) startsInTurn() (int, error) {
 	starts, err := m.serverStarts()
-	return starts - m.s.turn.before[m].starts, err
+	return starts - m.Setup.Turn.before[m].starts, err
 }
 
 // wasRecloned reports whether the member has got a new copy since the operation began.
-func (m *member) wasRecloned() (bool, error) {
-	version := m.s.turn.before[m].version
+func (m *Member) wasRecloned() (bool, error) {
+	version := m.Setup.Turn.before[m].version
 	if version == nil {
 		return true, nil
 	}
@@ -125,7 +125,7 @@ func (m *member) wasRecloned() (bool, error) {
 }
 
 // wasRewound reports whether the member has got the files of another since the operation began.
-func (m *member) wasRewound() (bool, error) {
+func (m *Member) wasRewound() (bool, error) {
 	name, err := os.ReadFile(filepath.Join(m.DataDir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil

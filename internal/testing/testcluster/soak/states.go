@@ -1,0 +1,5 @@
+//go:build linux
+
+package soak
+
+func stateCells() []cell { return nil }
