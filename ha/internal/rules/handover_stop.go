@@ -46,6 +46,16 @@ func handOverStop(now time.Time, v *state.View, named string) postgres.Task {
 	return t
 }
 
+// StopBeforeRelease gets the verdict of every rule. If the verdict releases the leader key while
+// the server may still carry out a promotion, it is replaced by a stop of the server (safety 3.5).
+func StopBeforeRelease(now time.Time, v *state.View, d *Verdict) {
+	releases := slices.ContainsFunc(d.Do, func(a state.Action) bool { _, ok := a.(state.ReleaseKey); return ok })
+	if releases && v.PromotionPending() && v.MayWrite() && !v.IsPaused() {
+		const why = "stopping the server, which may still carry out its promotion, before this step: "
+		*d = demoteThenRelease(now, v, why+d.Text).asFailure()
+	}
+}
+
 // demoteThenRelease stops the server and gives the key up.
 func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
 	if v.IsRunning() {

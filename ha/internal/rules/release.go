@@ -2,8 +2,6 @@ package rules
 
 import (
 	"cmp"
-	"slices"
-	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -32,16 +30,6 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 		r.Status = v.RenewedProof()
 	}
 	return state.ReleaseKey{Request: r}
-}
-
-// StopBeforeRelease gets the verdict of every rule. If the verdict releases the leader key while
-// the server may still carry out a promotion, it is replaced by a stop of the server (safety 3.5).
-func StopBeforeRelease(now time.Time, v *state.View, d *Verdict) {
-	releases := slices.ContainsFunc(d.Do, func(a state.Action) bool { _, ok := a.(state.ReleaseKey); return ok })
-	if releases && v.PromotionPending() && v.MayWrite() && !v.IsPaused() {
-		const why = "stopping the server, which may still carry out its promotion, before this step: "
-		*d = demoteThenRelease(now, v, why+d.Text).asFailure()
-	}
 }
 
 // lastStatus is /status for a server whose WAL ends there. The slots stay as we last wrote them,
