@@ -155,7 +155,7 @@ func mayCombineAdapters(dir string) bool {
 	return dir == agentPackage || dir == fileAgentPackage ||
 		isWithin("cmd", dir) || isWithin("bench", dir) || isWithin("campaigns", dir) || isWithin("examples", dir) ||
 		strings.HasSuffix(path.Base(dir), "test") || slices.Contains(wiringPackages, dir) ||
-		dir == "internal/testing/testcluster"
+		dir == "internal/testing/testcluster" || dir == "internal/testing/testcluster/soak"
 }
 
 // agentPackage is the one importable package that puts adapters together. It links no store and no

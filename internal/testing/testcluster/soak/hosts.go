@@ -56,7 +56,8 @@ type cluster struct {
 	proxy         *testcluster.Program
 	subscriber    *subscriber // nil without that surrounding
 	restorePoints restorePoints
-	usages        []usage // after each round
+	usages        []usage        // after each round
+	flights       []flightReader // of the machines
 	round         *roundState
 }
 
@@ -71,7 +72,7 @@ func (c *cluster) buildHosts(ctx context.Context) (err error) {
 	c.Cluster, err = testcluster.New(ctx, testcluster.Options{
 		Programs: c.Machine.Programs, PGBin: c.Postgres.BinDir, Scope: soakScope, Nodes: len(c.machines),
 		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, ConnectTimeout: 15 * time.Second,
-		AgentArgs: []string{"--flight-record", "flight.log"}, Capabilities: c.ClusterOptions.Capabilities,
+		AgentArgs: []string{"--flight-record", flightFile}, Capabilities: c.ClusterOptions.Capabilities,
 		Env: []string{"TMPDIR=/tmp", "PATH=" + cmp.Or(c.tools, "/usr/local/bin") + ":/usr/sbin:/usr/bin:/bin"},
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
@@ -34,6 +35,7 @@ type roundState struct {
 	// switchedOff is a host that the operation has left without power.
 	switchedOff *member
 	usage       usage
+	rules       []ha.RuleID // that have fired
 	// limit is nil in a soak. outage is what was measured against it.
 	limit  *outageLimit
 	outage time.Duration
@@ -73,13 +75,14 @@ func (c *cluster) playRound(ctx context.Context, o soakOperation, f *soakFault) 
 	c.Turn.Operation = o.name
 	c.logf("=== round %d: %s", c.Turn.Number, r.name())
 	stopMeter := inBackground(ctx, r.watchMachine)
-	if point, err := c.playAndJudge(ctx, o); err != nil {
+	point, err := c.playAndJudge(ctx, o)
+	if err := errors.Join(err, c.noteFiredRules()); err != nil {
 		r.Failure = &setups.Failure{Operation: o.name, Point: point, Reason: err.Error()}
 		c.logf("FAILED: %s", r.Failure)
 	}
 	stopMeter()
 	r.Took, r.Age, r.Counts, r.Usage = time.Since(r.Began), time.Since(c.born), c.round.counts, c.round.usage
-	r.Outage = c.round.outage
+	r.Outage, r.Rules = c.round.outage, c.round.rules
 	r.Overlapped = f != nil && c.round.strike.overlapped
 	return r
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
 
@@ -42,6 +43,7 @@ type Round struct {
 	Fault        string          `json:"fault,omitempty"`
 	Overlapped   bool            `json:"overlapped,omitempty"` // a step was running when the fault struck
 	Counts       map[string]int  `json:"counts,omitempty"`     // of chores, checks and remedies
+	Rules        []ha.RuleID     `json:"rules,omitempty"`      // that have fired on any host
 	Usage        usage           `json:"usage,omitempty"`
 	Stall        time.Duration   `json:"stall"`            // the longest one of the real machine
 	Load         int             `json:"load"`             // its highest load average per CPU
