@@ -34,6 +34,7 @@ func TestConformance(t *testing.T) {
 	}{
 		"one":          {servertest.EtcdOptions{}, newBackend},
 		"three":        {servertest.EtcdOptions{Members: 3}, newBackend},
+		"3.5":          {servertest.EtcdOptions{Tool: "etcd35"}, newBackend},
 		"3.6":          {servertest.EtcdOptions{Tool: "etcd36"}, newBackend},
 		"one-client":   {servertest.EtcdOptions{}, newWithSuppliedClient},
 		"three-client": {servertest.EtcdOptions{Members: 3}, newWithSuppliedClient},

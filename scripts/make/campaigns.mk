@@ -43,7 +43,8 @@ matrix: PARALLEL = 3
 matrix: soak-needs
 	$(SOAK_RUN) -cells '$(CELLS)' -sample $(or $(SAMPLE),0) -share '$(SHARE)' -parallel $(PARALLEL) $(BENCH)
 
-soak-needs: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOAK_RELEASE:%=%/tanist)
+soak-needs: packages-test bin/tools/consul bin/tools/etcd35 \
+		$(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOAK_RELEASE:%=%/tanist)
 	@scripts/install-packages soak
 
 ## all hosts are lost at random moments, and each rebuild must have what pgBackRest alone restores; root (TIMES=5)

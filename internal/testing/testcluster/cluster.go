@@ -40,6 +40,10 @@ type Options struct {
 	ServersOf func(node int) []int
 	// APIProxies puts a proxy before each API server of Kubernetes, for Kubernetes.SetFault.
 	APIProxies bool
+	// ConsulAgents gives each node a Consul agent that is no server, as in production.
+	ConsulAgents bool
+	EtcdTool     string   // a program of package testtools; empty for Debian's etcd
+	EtcdArgs     []string // added to the command line of each etcd member
 	// EtcdTLS issues etcd's certificate. If nil, etcd serves plain HTTP.
 	EtcdTLS func(a *Authority, address string) (server *TLSFiles, err error)
 

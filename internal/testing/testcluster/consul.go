@@ -15,10 +15,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
-// Consul is a real Consul datacenter of server agents. A configuration names one agent, so each
-// node uses one server, as it would use the agent on its own host.
+// Consul is a real Consul datacenter. A configuration names one agent, so each node uses one, as it
+// would use the agent on its own host. Without Options.ConsulAgents, that agent is a server.
 type Consul struct {
 	ensemble
+	agents        ensemble // those that are no servers, one for each node
 	http          *http.Client
 	raftAddresses []string // host:port by which the servers know each other
 }
@@ -26,19 +27,34 @@ type Consul struct {
 // newConsul configures the servers and does not start them.
 func (c *Cluster) newConsul() (*Consul, error) {
 	s := &Consul{http: &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableCompression: true}}}
-	agents, err := launcher.PrepareConsul(c.storeHost(), launcher.ConsulOptions{
+	o := launcher.ConsulOptions{
 		Servers: c.Servers,
 		Config:  map[string]any{"connect": map[string]any{"enabled": false}},
 		Client:  s.http,
-	})
+	}
+	if c.ConsulAgents {
+		o.Agents = c.Options.Nodes
+	}
+	agents, err := launcher.PrepareConsul(c.storeHost(), o)
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range agents {
+	for _, a := range agents[c.Servers:] {
+		s.agents.add(a.Server, c.baseSpec)
+	}
+	for _, a := range agents[:c.Servers] {
 		s.add(a.Server, c.baseSpec)
 		s.raftAddresses = append(s.raftAddresses, a.RaftAddress)
 	}
 	return s, nil
+}
+
+// Start implements Store.
+func (s *Consul) Start(ctx context.Context) error {
+	if err := s.ensemble.Start(ctx); err != nil {
+		return err
+	}
+	return s.agents.Start(ctx)
 }
 
 // Section implements Store. A configuration takes only one address, so it gets the first.

@@ -35,7 +35,8 @@ func (c *Cluster) newEtcd() (*Etcd, error) {
 	}
 	members, err := launcher.PrepareEtcd(c.storeHost(), launcher.EtcdOptions{
 		Members: c.Servers,
-		Args:    args,
+		Tool:    c.EtcdTool,
+		Args:    append(args, c.EtcdArgs...),
 		TLS:     (*launcher.TLSFiles)(files),
 		Client:  e.http,
 	})

@@ -19,6 +19,8 @@ type etcdGateway struct {
 	scheme    string
 	http      *http.Client
 	addresses []string
+	// rootPassword is set once etcd requires authentication.
+	rootPassword string
 }
 
 // newEtcdGateway returns a gateway without addresses. files is nil for plain HTTP.
@@ -149,35 +151,20 @@ func (g etcdGateway) MoveLeader(ctx context.Context, address string) error {
 	return current.call(ctx, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, nil)
 }
 
-// EnableAuth makes etcd require authentication, with the user root and the given password. The
-// harness's own requests are refused from then on.
-func (g etcdGateway) EnableAuth(ctx context.Context, password string) error {
-	for _, step := range []struct {
-		path string
-		body map[string]any
-	}{
-		{"/v3/auth/user/add", map[string]any{"name": "root", "password": password}},
-		{"/v3/auth/role/add", map[string]any{"name": "root"}},
-		{"/v3/auth/user/grant", map[string]any{"user": "root", "role": "root"}},
-		{"/v3/auth/enable", map[string]any{}},
-	} {
-		if err := g.call(ctx, step.path, step.body, nil); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // call sends one request to the first member that responds.
 func (g etcdGateway) call(ctx context.Context, path string, body, reply any) error {
+	token, errLogin := g.logIn(ctx)
 	send, err := json.Marshal(body)
-	if err != nil {
+	if err := errors.Join(errLogin, err); err != nil {
 		return err
 	}
 	raw, err := tryEachServer(ctx, g.addresses, func(ctx context.Context, address string) ([]byte, error) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, g.scheme+"://"+address+path, bytes.NewReader(send))
 		if err != nil {
 			return nil, err
+		}
+		if token != "" {
+			req.Header.Set("Authorization", token)
 		}
 		return fetch(g.http, req)
 	})

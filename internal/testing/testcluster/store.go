@@ -116,6 +116,9 @@ func (c *Cluster) StoreHosts(n *Node) []string {
 	if c.Kind == EmbedEtcdStore { // an agent uses its own member
 		return all[n.index-1 : n.index]
 	}
+	if consul, ok := c.Store.(*Consul); ok && c.ConsulAgents {
+		return consul.agents.Addresses()[n.index-1 : n.index]
+	}
 	if c.ServersOf == nil {
 		return all
 	}

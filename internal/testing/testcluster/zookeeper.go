@@ -30,11 +30,14 @@ const zooKeeperTick = 500 * time.Millisecond
 
 // newZooKeeper configures the servers and does not start them.
 func (c *Cluster) newZooKeeper() (*ZooKeeper, error) {
+	tick := cmp.Or(c.Tick, zooKeeperTick)
+	// With a tick of 2 s, this is the syncLimit of ZooKeeper's sample configuration.
+	syncLimit := min(10, int(10*time.Second/tick))
 	members, err := launcher.PrepareZooKeeper(c.storeHost(), launcher.ZooKeeperOptions{
 		Members: c.Servers,
-		Tick:    cmp.Or(c.Tick, zooKeeperTick),
+		Tick:    tick,
 		// The limits count ticks, and these ticks are longer than those of the adapter's tests.
-		Config: []string{"initLimit=20", "syncLimit=10", "maxSessionTimeout=60000"},
+		Config: []string{"initLimit=20", "syncLimit=" + strconv.Itoa(syncLimit), "maxSessionTimeout=60000"},
 	})
 	if err != nil {
 		return nil, err

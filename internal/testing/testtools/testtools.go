@@ -3,6 +3,7 @@
 // module's folder gives the program its name:
 //
 //	internal/tools/consul   a Consul server
+//	internal/tools/etcd35   an etcd 3.5 server, in the version of Debian 13
 //	internal/tools/etcd36   an etcd 3.6 server (Debian has 3.4, dcs/embedetcd is 3.7)
 //
 // "make tools" builds them into bin/tools of the checkout, which takes minutes the first time.

@@ -47,6 +47,9 @@ func hostFlags(m *member) []string {
 func (c *cluster) initHost(m *member, flags ...string) step {
 	return func(ctx context.Context) error {
 		password := []string{"env", "PATRONI_SUPERUSER_PASSWORD=" + c.Password}
+		if c.store != nil {
+			return c.command(m, slices.Concat(password, c.generateCommand(m), flags)...)(ctx)
+		}
 		return c.repeatable(c.command(m, slices.Concat(password, c.initCommand(ctx, m, c.Scope), flags)...))(ctx)
 	}
 }
@@ -77,14 +80,21 @@ func (c *cluster) serverFlags(ctx context.Context, m *member) (flags []string) {
 	if needsInitFlag("--memory")(c, ctx) == nil { // or each would size PostgreSQL for the whole machine
 		flags = []string{"--memory", "1GB"}
 	}
-	if c.Has(withSites) {
-		flags = append(flags, "--site", []string{"seoul", "tokyo", "lima", "oslo"}[slices.Index(c.machines, m)])
+	return append(flags, c.siteFlags(m)...)
+}
+
+func (c *cluster) siteFlags(m *member) []string {
+	if !c.Has(withSites) {
+		return nil
 	}
-	return flags
+	return []string{"--site", []string{"seoul", "tokyo", "lima", "oslo"}[slices.Index(c.machines, m)]}
 }
 
 // joinHost creates a token, joins with it, and starts the agent.
 func (c *cluster) joinHost(m *member, tokenFlags []string, joinFlags ...string) step {
+	if c.store != nil {
+		return sequence(c.deriveFile(m), c.adaptFile(m), startService(m))
+	}
 	var token string
 	create := func(ctx context.Context) error {
 		out, err := c.RunCtl(ctx, append([]string{"token", "create"}, tokenFlags...)...)

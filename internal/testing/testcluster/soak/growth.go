@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
@@ -76,10 +77,16 @@ func (c *cluster) checkGrowth(context.Context) error {
 }
 
 func measure(m *member, u usage) error {
-	descriptors, errAgent := countDescriptors(fmt.Sprintf("/proc/%d/fd", m.AgentPID()), m.DataDir, time.Now())
-	etcd, err := os.Stat(m.DataDir + ".etcd/member/snap/db")
-	if err := errors.Join(errAgent, err); err != nil {
+	descriptors, err := countDescriptors(fmt.Sprintf("/proc/%d/fd", m.AgentPID()), m.DataDir, time.Now())
+	if err != nil {
 		return err
+	}
+	if m.Setup.Kind == testcluster.EmbedEtcdStore {
+		etcd, err := os.Stat(etcdDatabase(m))
+		if err != nil {
+			return err
+		}
+		u.note(etcdSize, etcd.Size()>>10) // it grows by 16 MB at a time
 	}
 	var helpers, beside int64
 	for _, pid := range m.HelperProcesses() {
@@ -93,7 +100,6 @@ func measure(m *member, u usage) error {
 	u.note(agentMemory, privateMemory(m.AgentPID()))
 	u.note(agentDescriptors, int64(descriptors))
 	u.note(helperMemory, helpers)
-	u.note(etcdSize, etcd.Size()>>10) // it grows by 16 MB at a time
 	u.note(filesBesideData, int64(len(diskEntries(m))))
 	u.note(sizeBesideData, beside)
 	u.note(walSize, kilobytesIn(filepath.Join(m.Dir, volumesDir, "wal")))

@@ -53,6 +53,7 @@ type cluster struct {
 	pgBackRestOptions []string
 	onBuilt           []step // when the hosts exist, and nothing runs yet
 
+	store         *externalStore // nil with the embedded etcd
 	proxy         *testcluster.Program
 	subscriber    *subscriber // nil without that surrounding
 	restorePoints restorePoints
@@ -69,13 +70,16 @@ func (c *cluster) logf(format string, args ...any) {
 func (c *cluster) volume(name string) string { return filepath.Join(c.Dir, volumesDir, name) }
 
 func (c *cluster) buildHosts(ctx context.Context) (err error) {
-	c.Cluster, err = testcluster.New(ctx, testcluster.Options{
+	options := testcluster.Options{
 		Programs: c.Machine.Programs, PGBin: c.Postgres.BinDir, Scope: soakScope, Nodes: len(c.machines),
 		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, ConnectTimeout: 15 * time.Second,
 		AgentArgs: []string{"--flight-record", flightFile}, Capabilities: c.ClusterOptions.Capabilities,
 		Env: []string{"TMPDIR=/tmp", "PATH=" + cmp.Or(c.tools, "/usr/local/bin") + ":/usr/sbin:/usr/bin:/bin"},
-	})
-	if err != nil {
+	}
+	if c.store != nil {
+		c.store.choose(&options)
+	}
+	if c.Cluster, err = testcluster.New(ctx, options); err != nil {
 		return err
 	}
 	if c.diary, err = os.Create(filepath.Join(c.Dir, "soak.log")); err != nil {

@@ -20,8 +20,9 @@ func dataOperations() []soakOperation {
 	switching := func(name, about string, steps, lines int, play action) soakOperation {
 		return operation(name, about, steps, resubscribing(play)).printing(lines)
 	}
+	needsRebuild := needsAll(needsEmbeddedEtcd("init --from-backup"), needsInitFlag("--from-backup"))
 	disaster := func(name, about string, lead prelude) soakOperation {
-		return switching(name, about, 2, 4, disasterAfter(lead)).needing(needsInitFlag("--from-backup"))
+		return switching(name, about, 2, 4, disasterAfter(lead)).needing(needsRebuild)
 	}
 	return []soakOperation{
 		operation("backup", "a full or an incremental one", 1, (*cluster).takeBackup),
@@ -35,11 +36,12 @@ func dataOperations() []soakOperation {
 			needing(needsNextVersion, preparedChore),
 		switching("lost-data", "all data directories are lost, but not the DCS", 1, 6, (*cluster).loseAllData),
 		switching("lost-hosts", "all hosts are lost; init --from-backup", 2, 4, (*cluster).rebuildWithInit).
-			needing(needsInitFlag("--from-backup")),
+			needing(needsRebuild),
 		disaster("disaster", "the same, while the archiver is busy", (*cluster).loseUnderLoad),
 		disaster("disaster-failover", "the same, soon after a failover", (*cluster).loseAfterFailover),
 		disaster("disaster-backup", "the same, during a backup", (*cluster).loseDuringBackup),
-		switching("lost-hosts-by-hand", "all hosts are lost; a bootstrap method", 2, 2, (*cluster).rebuildByHand),
+		switching("lost-hosts-by-hand", "all hosts are lost; a bootstrap method", 2, 2, (*cluster).rebuildByHand).
+			needing(needsEmbeddedEtcd("losing the DCS with the hosts")),
 		switching("exchange-roles", "with a standby cluster, and back", 4, 2, (*cluster).exchangeRoles),
 		operation("staging-copy", "init --copy-of on another host", 2, (*cluster).makeStagingCopy).
 			needing(needsInitFlag("--copy-of")),

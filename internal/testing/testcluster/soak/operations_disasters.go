@@ -22,7 +22,7 @@ func (c *cluster) loseAllData(ctx context.Context) error {
 		err := onHosts(fault.PowerCut, c.Members).Begin(ctx, nil)
 		for _, m := range c.Members {
 			m.WalDir = ""
-			const script = `rm -rf "$0" "$1"/* "$2"/*/PG_* && sync -f "$0".etcd "$1" "$2"`
+			const script = `rm -rf "$0" "$1"/* "$2"/*/PG_* && sync -f "${0%/*}" "$1" "$2"`
 			remove := c.command(m, "sh", "-c", script, m.DataDir, c.volume("wal"), c.volume("tablespaces"))
 			err = errors.Join(err, m.Machine.BootWithoutServices(), remove(ctx), startService(m)(ctx))
 		}

@@ -19,13 +19,13 @@ func memberOperations() []soakOperation {
 	return []soakOperation{
 		operation("add-member", "a fourth member joins, and is removed", 3, (*cluster).addFourthMember),
 		operation("witness", "two members run with one, and a lost host is replaced at another address", 6,
-			(*cluster).runWithWitness).needing(needsNoCascade),
+			(*cluster).runWithWitness).needing(needsAll(needsEmbeddedEtcd("a witness"), needsNoCascade)),
 		operation("lost-disk", "a member gets empty disks, and keeps its file", 1, (*cluster).replaceDisks),
 		operation("replace-member", "an empty host replaces a lost one", 2, (*cluster).replaceMember),
 		operation("new-address", "a standby's host is renumbered, and back", 1, (*cluster).changeAddress).
-			needing(needsAddressUpdate),
+			needing(needsAll(needsEmbeddedEtcd("etcd update-address"), needsAddressUpdate)),
 		operation("lost-majority", "two hosts are lost, and return after etcd recover", 2,
-			(*cluster).loseMajority),
+			(*cluster).loseMajority).needing(needsEmbeddedEtcd("etcd recover")),
 	}
 }
 

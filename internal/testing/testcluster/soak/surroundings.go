@@ -42,7 +42,6 @@ func surroundings() []surrounding {
 		return surrounding{entry: entry{name, about}, apply: apply}
 	}
 	all := []surrounding{
-		{entry{embeddedEtcd, "the store of init and join"}, storeChoice, nil},
 		of("cascade", "the third member streams from the second", (*cluster).cascade),
 		of("subscriber", "a logical subscriber with a permanent slot", func(c *cluster) {
 			c.subscriber = &subscriber{c: c, Subscription: setups.Subscription{Setup: c.Setup}}
@@ -75,7 +74,7 @@ func surroundings() []surrounding {
 			all = append(all, surrounding{entry{t.Name, t.About}, t.Choice, func(c *cluster) { t.Apply(c.Setup) }})
 		}
 	}
-	return all
+	return append(all, storeSurroundings()...)
 }
 
 const generatedTTL = 10 * time.Second
@@ -113,7 +112,8 @@ func (k Soak) newCluster(random *rand.Rand) (*cluster, error) {
 
 // drawSurroundings takes about one in three.
 func drawSurroundings(random *rand.Rand) (names []string) {
-	all, chosen := surroundings(), map[string]bool{}
+	all, chosen := surroundings(), map[string]bool{storeChoice: true}
+	names = []string{drawStore(random)}
 	for _, i := range random.Perm(len(all)) {
 		s, odds := all[i], 3
 		if s.choice != "" {
@@ -219,7 +219,7 @@ func (c *cluster) slowDownDisks() {
 
 // limitCPU also sets the ttl that the guarantees demand under a quota.
 func (c *cluster) limitCPU() {
-	c.ttl = 20 * time.Second
+	c.ttl = max(c.ttl, 20*time.Second)
 	c.Set("ttl", c.ttl.Seconds())
 	c.onBuilt = append(c.onBuilt, func(context.Context) (err error) {
 		for _, m := range c.Members {
