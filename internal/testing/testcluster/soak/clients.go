@@ -67,9 +67,27 @@ func (c *cluster) loadProxy(ctx context.Context) (err error) {
 		return err
 	}
 	if c.proxy != nil {
-		return c.proxy.Signal(syscall.SIGUSR2)
+		return c.reloadProxy(ctx)
 	}
 	c.proxy, err = c.StartProgram("haproxy", "env", "haproxy", "-W", "-db", "-f", file)
+	return err
+}
+
+// reloadProxy then renews the pooled connections, as the guide asks. The old process of HAProxy
+// checks no member any more, so it would leave them hanging on a lost host.
+func (c *cluster) reloadProxy(ctx context.Context) error {
+	before := len(c.proxy.Log())
+	if err := c.proxy.Signal(syscall.SIGUSR2); err != nil {
+		return err
+	}
+	err := c.Await(ctx, "the reload of HAProxy", func(context.Context) error {
+		if !strings.Contains(c.proxy.Log()[before:], " stopped (cumulated") {
+			return errors.New("the old process still listens")
+		}
+		return nil
+	})
+	c.Ledger.RenewConnections()
+	c.proxyCommitsWithin(ctx, probeInterval) // a cluster that lacks a member may take none
 	return err
 }
 

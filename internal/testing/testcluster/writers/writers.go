@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -42,6 +43,7 @@ type Workload struct {
 	clientCtx context.Context // cancelled by stop
 	stop      context.CancelFunc
 	wg        sync.WaitGroup
+	renewals  atomic.Int64 // counts the calls of RenewConnections
 
 	mu     sync.Mutex
 	Acks   []Ack
@@ -182,6 +184,10 @@ func (w *Workload) AddPooled(writer int, cfg *pgconn.Config, timeout time.Durati
 	})
 }
 
+// RenewConnections makes the pooled clients reconnect before their next commit, as a pool does when
+// its connections reach their maximum age.
+func (w *Workload) RenewConnections() { w.renewals.Add(1) }
+
 // AddInside adds a client on the node's own host.
 func (w *Workload) AddInside(i int) error {
 	cfg, err := w.c.ConnConfigInside(w.c.Nodes[i], "postgres")
@@ -289,12 +295,17 @@ func (w *Workload) startClient(ctx context.Context, s client) {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		var conn *pgconn.PgConn
+		var renewals int64
 		for n := w.options.First; ; n++ {
 			select {
 			case <-ctx.Done():
 				closeConn(conn)
 				return
 			case <-tick.C:
+			}
+			if due := w.renewals.Load(); due > renewals && s.reconnects {
+				closeConn(conn)
+				conn, renewals = nil, due
 			}
 			had := conn != nil
 			conn = w.write(conn, s, n)
