@@ -62,3 +62,27 @@ jobs:
         with:
           name: soak
           path: out/soak
+
+  # Each day of the week has its own seventh of the cells. The date draws their versions and stores.
+  matrix:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the last release is built from its commit
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Install micromamba
+        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba'
+      - name: Play today's share of the matrices
+        run: sudo -H env "PATH=$PATH:$RUNNER_TEMP/mamba/bin" make matrix SHARE="$(date -u +%u)/7" SEED="$(date -u +%y%m%d)"
+      - name: Keep the journals and the evidence
+        if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: matrix
+          path: out/matrix
