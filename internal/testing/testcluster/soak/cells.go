@@ -16,15 +16,17 @@ type cell struct {
 	// surroundings are those that its cluster must have. The version of PostgreSQL and the store
 	// rotate, unless they are named here.
 	surroundings []string
+	// endsCluster says that no other cell can follow on its cluster.
+	endsCluster bool
 }
 
 func newCell(name string, play action, surroundings ...string) cell {
-	return cell{operation(name, "", 1, play), surroundings}
+	return cell{soakOperation: operation(name, "", 1, play), surroundings: surroundings}
 }
 
 // allCells lists the groups in the order in which they are played.
 func allCells() []cell {
-	return slices.Concat(stateCells())
+	return slices.Concat(stateCells(), callCells())
 }
 
 // Selection chooses cells. Its zero value chooses all.
@@ -62,7 +64,8 @@ const cellsPerCluster = 8
 func batches(cells []cell) (all [][]cell) {
 	for _, x := range cells {
 		i := slices.IndexFunc(all, func(b []cell) bool {
-			return len(b) < cellsPerCluster && slices.Equal(b[0].surroundings, x.surroundings)
+			return len(b) < cellsPerCluster && !b[len(b)-1].endsCluster &&
+				slices.Equal(b[0].surroundings, x.surroundings)
 		})
 		if i < 0 {
 			i, all = len(all), append(all, nil)

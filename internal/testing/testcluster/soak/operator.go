@@ -120,7 +120,7 @@ func (c *cluster) repeatableAs(first, again step) step {
 		}
 		end := time.Now().Add(c.Machine.Timeout)
 		for n := 0; err != nil && (n < minRepetitions || time.Now().Before(end)); n++ {
-			mayRepeat := s != nil && s.hasStruck || busy.MatchString(err.Error())
+			mayRepeat := s != nil && s.hasStruck || c.awaitCallRepair() || busy.MatchString(err.Error())
 			if !mayRepeat || harness.Sleep(ctx, 3*time.Second) != nil {
 				break
 			}

@@ -39,6 +39,10 @@ type roundState struct {
 	// limit is nil in a soak. outage is what was measured against it.
 	limit  *outageLimit
 	outage time.Duration
+	// callRepaired is nil unless a call is to go wrong. It is closed after the repair.
+	callRepaired chan struct{}
+	// skipped says why the round has proved nothing, although it was played.
+	skipped string
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -79,6 +83,8 @@ func (c *cluster) playRound(ctx context.Context, o soakOperation, f *soakFault) 
 	if err := errors.Join(err, c.noteFiredRules()); err != nil {
 		r.Failure = &setups.Failure{Operation: o.name, Point: point, Reason: err.Error()}
 		c.logf("FAILED: %s", r.Failure)
+	} else {
+		r.Skipped = c.round.skipped
 	}
 	stopMeter()
 	r.Took, r.Age, r.Counts, r.Usage = time.Since(r.Began), time.Since(c.born), c.round.counts, c.round.usage

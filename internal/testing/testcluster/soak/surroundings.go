@@ -68,6 +68,7 @@ func surroundings() []surrounding {
 		of("few-descriptors", "a hard limit of 1024 open files", wrapped("prlimit", "--nofile=1024:1024")),
 		of("no-home", "the home directory of postgres does not exist", wrapped("env", "HOME=/nonexistent")),
 		of("slow-disk", "writes to the data disks stall for 200 ms each second", (*cluster).slowDownDisks),
+		{entry{withShims, "for cells: programs have shims, and no backup is due"}, withShims, (*cluster).useShims},
 	}
 	for _, t := range setups.ModeTraits() {
 		if t.Choice != "" || t.Name == "remove-data" { // the others need a file from BaseConfig
@@ -112,7 +113,7 @@ func (k Soak) newCluster(random *rand.Rand) (*cluster, error) {
 
 // drawSurroundings takes about one in three.
 func drawSurroundings(random *rand.Rand) (names []string) {
-	all, chosen := surroundings(), map[string]bool{storeChoice: true}
+	all, chosen := surroundings(), map[string]bool{storeChoice: true, withShims: true}
 	names = []string{drawStore(random)}
 	for _, i := range random.Perm(len(all)) {
 		s, odds := all[i], 3
