@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
@@ -47,7 +45,6 @@ func (o soakOperation) needing(needs action, withoutChores ...string) soakOperat
 // The operations of the calm cluster.
 var (
 	monitoring     = operation("monitor", "for a while, the cluster is only watched", 1, (*cluster).monitor)
-	calmMinute     = operation("calm", "the same, for a minute", 1, (*cluster).monitorForAMinute)
 	goroutineCount = operation("quit-agents", "each agent dumps its goroutines", 3, (*cluster).countGoroutines)
 )
 
@@ -101,10 +98,6 @@ func (c *cluster) monitor(ctx context.Context) error {
 		return err
 	}
 	return c.repeatable(sequence(c.ctlOnce("list"), c.ctlOnce("events"), scrape, c.Idle))(ctx)
-}
-
-func (c *cluster) monitorForAMinute(ctx context.Context) error {
-	return errors.Join(c.monitor(ctx), harness.Sleep(ctx, time.Minute))
 }
 
 func (c *cluster) switchToStandby(ctx context.Context) error {

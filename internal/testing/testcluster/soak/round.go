@@ -36,6 +36,8 @@ type roundState struct {
 	switchedOff *member
 	usage       usage
 	rules       []ha.RuleID // that have fired
+	// harm is what the judge of harm has found.
+	harm error
 	// limit is nil in a soak. outage is what was measured against it.
 	limit  *outageLimit
 	outage time.Duration
@@ -117,10 +119,13 @@ func (c *cluster) playAndJudge(ctx context.Context, o soakOperation) (setups.Poi
 		unexplained = errors.Join(s.outage, unexplained)
 	}
 	if err != nil {
-		return point, errors.Join(err, unexplained)
+		return point, errors.Join(err, unexplained, c.round.harm)
 	}
 	if point, err := c.judgeData(ctx); err != nil {
 		return point, err
+	}
+	if c.round.harm != nil {
+		return setups.Undisturbed, errors.Join(c.round.harm, unexplained, late)
 	}
 	if unexplained != nil {
 		return setups.Answered, errors.Join(unexplained, late)
