@@ -60,10 +60,6 @@ func (s *scene) cutStandbyOff(ctx context.Context) error {
 
 // rebootLastStandby first excludes the other standby, which keeps its vote in the DCS.
 func (s *scene) rebootLastStandby(ctx context.Context) error {
-	exclude := func(isExcluded bool) step {
-		return sequence(editFile(s.staying, func() error { s.staying.Set("tags.nosync", isExcluded); return nil }),
-			s.tanistctl("reload", "--force"))
-	}
 	reboot := func(ctx context.Context) error {
 		defer s.excuseSince(s.Ledger.Since())
 		s.logf("%s is shut down", s.leaving.Name)
@@ -74,8 +70,17 @@ func (s *scene) rebootLastStandby(ctx context.Context) error {
 			})
 	}
 	s.judge.excuseHost(s.leaving)
-	return runSteps(ctx, exclude(true), func(ctx context.Context) error { return s.withSlowAnswers(ctx, reboot) },
-		s.catchUp, exclude(false))
+	return s.withNoSync(ctx, s.staying, func(ctx context.Context) error { return s.withSlowAnswers(ctx, reboot) })
+}
+
+// withNoSync runs do while m may not be a synchronous standby.
+func (c *cluster) withNoSync(ctx context.Context, m *member, do step) error {
+	return runSteps(ctx, c.reconfigure(m, "tags.nosync", true), do, c.catchUp, c.reconfigure(m, "tags.nosync", false))
+}
+
+// reconfigure changes a key of the member's file. nil removes it.
+func (c *cluster) reconfigure(m *member, path string, value any) step {
+	return sequence(editFile(m, func() error { m.Set(path, value); return nil }), c.tanistctl("reload", "--force"))
 }
 
 func (s *scene) losePrimary(ctx context.Context) error {

@@ -37,7 +37,6 @@ func everydayWork() []work {
 	of := func(name string, run func(*scene, context.Context) error) work {
 		return work{entry: entry{name: name}, run: run}
 	}
-	onCatalogs := func(name, statement string) work { return work{entry{name: name}, repeating(statement), true} }
 	return []work{
 		// Its last command gives its commit the process title of a maintenance command.
 		of("migration", repeating(`drop table if exists dba.paid; create table dba.paid (id int primary key);
@@ -46,8 +45,8 @@ func everydayWork() []work {
 		of("vacuum-full", repeating("vacuum full dba.items")),
 		of("reindex-concurrently", (*scene).reindexBehindReport),
 		of("reindex-schema", repeating("reindex schema dba", "reindex schema concurrently dba")),
-		onCatalogs("reindex-database", "reindex database postgres"),
-		onCatalogs("vacuum-catalog", "vacuum full pg_class"),
+		{entry{name: "reindex-database"}, repeating("reindex database postgres"), true},
+		vacuumCatalog,
 		of("slow-copy", (*scene).copySlowly),
 		of("dump", (*scene).dumpSlowly),
 		of("standby-report", (*scene).reportOnStandby),
@@ -56,9 +55,11 @@ func everydayWork() []work {
 	}
 }
 
+var vacuumCatalog = work{entry{name: "vacuum-catalog"}, repeating("vacuum full pg_class"), true}
+
 var workSchema = []string{
-	"drop schema if exists dba cascade; create schema dba",
-	"create table dba.items (id int primary key, name text); create index on dba.items (name)",
+	"drop schema if exists dba cascade", "create schema dba",
+	"create table dba.items (id int primary key, name text)", "create index on dba.items (name)",
 	"insert into dba.items select i, md5(i::text) from generate_series(1, 1000) i",
 	// It is small on disk, and its dump fills the buffers of all sockets on the way.
 	"create table dba.scans as select repeat('x', 1 << 20) as body from generate_series(1, 40)",
@@ -253,11 +254,14 @@ func (s *scene) rotateLogs(ctx context.Context) error {
 
 // largeRecord stops in the middle of a WAL record, as a table rewrite or an index build can. The
 // standbys then have only the first pages of that record.
-var largeRecord = work{entry: entry{name: "large-record"}, run: (*scene).cutRecord}
+var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, ctx context.Context) error {
+	return s.cutRecord(ctx, 250_000)
+}}
 
-// cutRecord makes the applications wait, because a commit would flush the rest of the record. It
-// begins a new segment, because a record that crosses the end of one needs a restart (safety 3.15).
-func (s *scene) cutRecord(ctx context.Context) error {
+// cutRecord makes the applications wait, because a commit would flush the rest of the record. The
+// record begins in a new segment, so its size decides whether it crosses the end of one.
+func (s *scene) cutRecord(ctx context.Context, size int) error {
+	emit := fmt.Sprintf("select pg_logical_emit_message(true, 'index pages', repeat('x', %d))", size)
 	const isCut = `select count(*) = 2 from pg_stat_replication
 		where flush_lsn = pg_current_wal_flush_lsn() and (flush_lsn - '0/0') %% 8192 = 0`
 	return s.session(ctx, s.primary, func(conn *pgx.Conn) error {
@@ -266,7 +270,7 @@ func (s *scene) cutRecord(ctx context.Context) error {
 			return err
 		}
 		err := s.Await(ctx, "the standbys to have a part of a record", func(ctx context.Context) error {
-			err := execute(ctx, conn, "select pg_logical_emit_message(true, 'index pages', repeat('x', 250000))")
+			err := execute(ctx, conn, emit)
 			// The WAL writer flushes the whole pages within its delay.
 			return errors.Join(err, harness.Sleep(ctx, time.Second), s.primary.ExpectValue(ctx, "true", isCut))
 		})

@@ -160,8 +160,8 @@ func (c *cluster) compareContents(ctx context.Context, before time.Time, standby
 	return nil
 }
 
-func without(all, some []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
+func without[T comparable](all, some []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return slices.Contains(some, x) })
 }
 
 // checkStructure checks the applications' tables and indexes on each member. The catalogs take

@@ -111,6 +111,7 @@ func (j *cellJournal) printSummary(cells []cell) int {
 		}
 	}
 	printCounts(j.out, "Done", counts)
+	printRules(j.out, played)
 	printCounts(j.out, fmt.Sprintf("%d cells in %v", len(cells), timeOf(played).Round(time.Second)), verdicts)
 	return verdicts[verdictFailed]
 }
