@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"sync"
 	"time"
 
@@ -18,31 +19,30 @@ import (
 
 // harmCells are named harm/WORK/DISTURBANCE/MODE.
 func harmCells() (cells []cell) {
-	add := func(w work, d disturbance, modes ...string) {
-		for _, mode := range modes {
-			x := newCell(fmt.Sprintf("harm/%s/%s/%s", w.name, d.name, mode), func(c *cluster, ctx context.Context) error {
-				c.limitOutage(d.outage(c) + w.outage(c))
-				return c.workDespite(ctx, w, d)
-			})
-			if x.withoutChores = allChores(); mode == "strict" {
-				x.surroundings = []string{strictMode}
-			}
-			cells = append(cells, x)
+	add := func(w work, d disturbance, mode string, surroundings ...string) {
+		play := func(c *cluster, ctx context.Context) error {
+			c.limitOutage(d.outage(c) + w.outage(c))
+			return c.workDespite(ctx, w, d)
 		}
+		cells = append(cells, quietCell(path.Join("harm", w.name, d.name, mode), play, surroundings...))
 	}
 	for _, w := range everydayWork() {
-		add(w, standbyAway, "async", "strict")
-		add(w, lastStandbyAway, "strict")
+		add(w, standbyAway, "async")
+		add(w, standbyAway, "strict", strictMode)
+		add(w, lastStandbyAway, "strict", strictMode)
 	}
-	add(largeRecord, primaryLost, "async", "strict")
-	return cells
+	add(largeRecord, primaryLost, "async")
+	add(largeRecord, primaryLost, "strict", strictMode)
+	return append(cells, quietCell("harm/new-table/server-crashes/async", (*cluster).crashOverNewTable))
 }
 
-func allChores() (names []string) {
+// quietCell has no chores, because their locks and their WAL would change what it plays.
+func quietCell(name string, play action, surroundings ...string) cell {
+	x := newCell(name, play, surroundings...)
 	for _, ch := range chores {
-		names = append(names, ch.name)
+		x.withoutChores = append(x.withoutChores, ch.name)
 	}
-	return names
+	return x
 }
 
 // calmMinute restarts no agent. It leaves out the chores that end a session on purpose, that can

@@ -44,9 +44,6 @@ var (
 	lastStandbyAway = disturbance{"last-standby-away", (*scene).rebootLastStandby, func(c *cluster) time.Duration {
 		return hiccup + c.ttl
 	}}
-	primaryLost = disturbance{"primary-lost", (*scene).losePrimary, func(c *cluster) time.Duration {
-		return hiccup + c.ttl + standbyChange
-	}}
 )
 
 // cutStandbyOff leaves its agent and its server running.
@@ -81,19 +78,6 @@ func (c *cluster) withNoSync(ctx context.Context, m *member, do step) error {
 // reconfigure changes a key of the member's file. nil removes it.
 func (c *cluster) reconfigure(m *member, path string, value any) step {
 	return sequence(editFile(m, func() error { m.Set(path, value); return nil }), c.tanistctl("reload", "--force"))
-}
-
-func (s *scene) losePrimary(ctx context.Context) error {
-	s.round.isDisturbed = true
-	s.judge.excuseHost(s.primary)
-	s.logf("%s loses power", s.primary.Name)
-	return fault.PowerCut.During(ctx, s.primary.Node, func(ctx context.Context, _ *testcluster.Node) error {
-		if _, err := s.awaitServiceOrWait(ctx, false); err != nil {
-			return err
-		}
-		// The WAL of the returning host's rewind would help a standby whose replay is stuck.
-		return harness.Sleep(ctx, s.ttl)
-	})
 }
 
 // withSlowAnswers delays an answer to the primary's agent now and then, while do runs.

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 )
@@ -133,19 +132,11 @@ const provenLockout = 8 * time.Second
 // excusesTermination reports whether err is the termination of a session, and logins were blocked
 // for long enough to justify it.
 func (j *harmJudge) excusesTermination(err error) bool {
-	if !wasTerminated(err) || j.longestLockout() < provenLockout {
+	if !errors.Is(err, errSessionClosed) || j.longestLockout() < provenLockout {
 		return false
 	}
 	j.excusedKills++
 	return true
-}
-
-// wasTerminated also accepts a closed connection. A backend that is terminated while its commit
-// waits for a standby sends no error.
-func wasTerminated(err error) bool {
-	const adminShutdown = "57P01"
-	refusal, isRefusal := errors.AsType[*pgconn.PgError](err)
-	return isRefusal && refusal.Code == adminShutdown || errors.Is(err, errSessionClosed)
 }
 
 // excuseProxiedSessions is for a host that HAProxy cannot tell from a lost one.

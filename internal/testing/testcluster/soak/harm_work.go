@@ -12,8 +12,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 )
 
 // work is what a DBA or an application does. Its failure is harm.
@@ -166,7 +164,7 @@ func (s *scene) copySlowly(ctx context.Context) error {
 	const table = `create table dba.import (body text);
 		create function dba.examine() returns trigger language plpgsql as $$ begin
 			if clock_timestamp() > statement_timestamp() + interval '%v' then return null; end if;
-			perform pg_sleep(0.02); return new; end $$;
+			perform pg_sleep(0.2); return new; end $$;
 		create trigger examine before insert on dba.import for each row execute function dba.examine()`
 	rows := strings.NewReader(strings.Repeat(strings.Repeat("x", 99)+"\n", 200_000))
 	return s.session(ctx, s.primary, func(conn *pgx.Conn) error {
@@ -250,34 +248,4 @@ func (s *scene) rotateLogs(ctx context.Context) error {
 		return err
 	})
 	return errors.Join(err, os.RemoveAll(log+".old")) // or the evidence of later failures would have it
-}
-
-// largeRecord stops in the middle of a WAL record, as a table rewrite or an index build can. The
-// standbys then have only the first pages of that record.
-var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, ctx context.Context) error {
-	return s.cutRecord(ctx, 250_000)
-}}
-
-// cutRecord makes the applications wait, because a commit would flush the rest of the record. The
-// record begins in a new segment, so its size decides whether it crosses the end of one.
-func (s *scene) cutRecord(ctx context.Context, size int) error {
-	emit := fmt.Sprintf("select pg_logical_emit_message(true, 'index pages', repeat('x', %d))", size)
-	const isCut = `select count(*) = 2 from pg_stat_replication
-		where flush_lsn = pg_current_wal_flush_lsn() and (flush_lsn - '0/0') %% 8192 = 0`
-	return s.session(ctx, s.primary, func(conn *pgx.Conn) error {
-		began := s.Ledger.Since()
-		if err := execute(ctx, conn, "select pg_switch_wal()", "begin; lock bench in share mode"); err != nil {
-			return err
-		}
-		err := s.Await(ctx, "the standbys to have a part of a record", func(ctx context.Context) error {
-			err := execute(ctx, conn, emit)
-			// The WAL writer flushes the whole pages within its delay.
-			return errors.Join(err, harness.Sleep(ctx, time.Second), s.primary.ExpectValue(ctx, "true", isCut))
-		})
-		if s.excuseSince(began); err == nil {
-			close(s.isUnderWay)
-			<-s.isOver
-		}
-		return err
-	})
 }

@@ -42,7 +42,7 @@ func rulesWithCells() []rareRule {
 	return []rareRule{
 		by("pulse.slots", playing((*cluster).useSlot), handover),
 		by("follow.slots", playing((*cluster).useSlot), handover),
-		by("start.slot-taken", (*cluster).nameMemberLikeAnother, none),
+		by("start.slot-taken", (*cluster).nameMemberLikeAnother, none, embeddedEtcd),
 		by("start.data-unusable", (*cluster).giveDataToRoot, none),
 		by("start.volume-missing", (*cluster).loseTablespace, none),
 		by("start.unclustered", withForeignData(false), none),
@@ -100,7 +100,7 @@ func rulesWithoutCells() (rules []rareRule) {
 // ruleCells are named rule/RULE. Each fails unless its rule fires.
 func ruleCells() (cells []cell) {
 	for _, r := range rulesWithCells() {
-		x := newCell("rule/"+string(r.id), func(c *cluster, ctx context.Context) error {
+		play := func(c *cluster, ctx context.Context) error {
 			fired := c.awaiting("the rule "+string(r.id), func(context.Context) error {
 				if err := c.noteFiredRules(); err != nil || slices.Contains(c.round.rules, r.id) {
 					return err
@@ -109,9 +109,8 @@ func ruleCells() (cells []cell) {
 			})
 			c.limitOutage(r.outage)
 			return runSteps(ctx, c.catchUp, func(ctx context.Context) error { return r.history(c, ctx, fired) }, fired)
-		}, r.surroundings...)
-		x.withoutChores = allChores() // their locks and their WAL would change the history
-		cells = append(cells, x)
+		}
+		cells = append(cells, quietCell("rule/"+string(r.id), play, r.surroundings...))
 	}
 	return cells
 }

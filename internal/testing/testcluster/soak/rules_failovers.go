@@ -175,8 +175,7 @@ func (c *cluster) loseStandbyBeforeStop(ctx context.Context, fired step) error {
 }
 
 func (c *cluster) switchOverWithSlowArchive(ctx context.Context, fired step) error {
-	slow := beforePgBackRest(`case "$*" in *archive-get*) sleep 2 ;; esac`)(c, nil)
-	return during(slow, c.Turn.Leader, c.switchToStandby, fired)(ctx)
+	return during(c.slowArchive(), c.Turn.Leader, c.switchToStandby, fired)(ctx)
 }
 
 // failOverToTypos loses the primary just after a typo has reached the files of both standbys.

@@ -37,13 +37,28 @@ func (c *cluster) awaitFile(path string) step {
 	return c.awaiting(path, just(func() error { _, err := os.Stat(path); return err }))
 }
 
-// nameMemberLikeAnother changes the name in a standby's file to the leader's, in capitals.
+// asNewMember starts the agent of m without its data, after prepare. When the rule has fired, the
+// member gets its data and its file back.
+func (c *cluster) asNewMember(ctx context.Context, m *member, prepare, fired step) error {
+	file, err := os.ReadFile(m.ConfigFile)
+	if err != nil {
+		return err
+	}
+	own, members := m.DataDir+"-own", m.DataDir+".members"
+	return runSteps(ctx, stopService(m), renaming(m.DataDir, own), renaming(members, own+".members"), prepare,
+		startService(m), fired, stopService(m), just(func() error { return os.RemoveAll(m.DataDir) }),
+		renaming(own, m.DataDir), renaming(own+".members", members),
+		just(func() error { return m.WriteConfigText(string(file)) }), startService(m))
+}
+
+// nameMemberLikeAnother gives a new member the leader's name, in capitals.
 func (c *cluster) nameMemberLikeAnother(ctx context.Context, fired step) error {
 	m := c.leafStandby()
-	name := func(name string) step {
-		return sequence(stopService(m), editFile(m, func() error { m.Set("name", name); return nil }), startService(m))
-	}
-	return runSteps(ctx, name(strings.ToUpper(c.Turn.Leader.Name)), fired, name(m.Name))
+	return c.asNewMember(ctx, m, editFile(m, func() error {
+		m.Set("name", strings.ToUpper(c.Turn.Leader.Name))
+		m.Set("embedetcd.name", m.Name)
+		return nil
+	}), fired)
 }
 
 // giveDataToRoot is what a copy by root leaves.
@@ -60,18 +75,12 @@ func (c *cluster) loseTablespace(ctx context.Context, fired step) error {
 	return runSteps(ctx, renaming(dir, dir+".unmounted"), fired, renaming(dir+".unmounted", dir))
 }
 
-// withForeignData gives a standby the empty database that a distribution's package creates.
+// withForeignData gives a new member the empty database that a distribution's package creates.
 func withForeignData(mayCreateCluster bool) history {
 	return func(c *cluster, ctx context.Context, fired step) error {
 		m := c.leafStandby()
-		allow := func(may bool) step {
-			return editFile(m, func() error { m.Set("bootstrap.create_cluster", may); return nil })
-		}
-		own := m.DataDir + "-own"
-		return runSteps(ctx, stopService(m), renaming(m.DataDir, own),
-			c.command(m, c.Postgres.BinDir+"/initdb", "--no-sync", m.DataDir), allow(mayCreateCluster),
-			startService(m), fired, stopService(m),
-			c.command(m, "rm", "-r", m.DataDir), renaming(own, m.DataDir), allow(false), startService(m))
+		return c.asNewMember(ctx, m, sequence(c.command(m, c.Postgres.BinDir+"/initdb", "--no-sync", m.DataDir),
+			editFile(m, func() error { m.Set("bootstrap.create_cluster", mayCreateCluster); return nil })), fired)
 	}
 }
 
@@ -120,8 +129,14 @@ func (c *cluster) hook(m *member, body string) (command string, called step, err
 	return "sh " + script, c.awaitFile(script + ".called"), err
 }
 
+// slowArchive delays each start and each change of the upstream, which ask the archive first.
+func (c *cluster) slowArchive() fault.Fault {
+	return beforePgBackRest(`case "$*" in *archive-get*) sleep 2 ;; esac`)(c, nil)
+}
+
 func (c *cluster) restartImpatiently(ctx context.Context, _ step) error {
-	err := c.ctlOnce("restart", c.Scope, c.leafStandby().Name, "--timeout", "1ms", "--force")(ctx)
+	m := c.leafStandby()
+	err := during(c.slowArchive(), m, c.ctlOnce("restart", c.Scope, m.Name, "--timeout", "1", "--force"))(ctx)
 	if err != nil && strings.Contains(err.Error(), "still starting") {
 		return nil
 	}
