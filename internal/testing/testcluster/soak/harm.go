@@ -73,7 +73,7 @@ func (c *cluster) workDespite(ctx context.Context, w work, d disturbance) (err e
 		return err
 	}
 	s := &scene{cluster: c, primary: c.Turn.Leader, leaving: c.Candidate(ctx)}
-	s.staying = without(c.Others(s.primary), []*member{s.leaving})[0]
+	s.staying = c.thirdMember(s.leaving)
 	s.isUnderWay, s.isOver, s.judge = make(chan struct{}), make(chan struct{}), &harmJudge{c: c}
 	c.logf("work %s, disturbance %s; %s leads, and %s stays", w.name, d.name, s.primary.Name, s.staying.Name)
 	defer s.judge.close()

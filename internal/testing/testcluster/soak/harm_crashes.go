@@ -5,7 +5,6 @@ package soak
 import (
 	"context"
 	"errors"
-	"fmt"
 	"syscall"
 	"time"
 
@@ -43,28 +42,16 @@ var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, c
 	return s.cutRecord(ctx, 250_000)
 }}
 
-// cutRecord makes the applications wait, because a commit would flush the rest of the record. The
-// record begins in a new segment, so its size decides whether it crosses the end of one.
+// cutRecord begins in a new segment, so the record's size decides whether it crosses the end of one.
+// The applications have to wait meanwhile.
 func (s *scene) cutRecord(ctx context.Context, size int) error {
-	emit := fmt.Sprintf("select pg_logical_emit_message(true, 'index pages', repeat('x', %d))", size)
-	const isCut = `select count(*) = 2 from pg_stat_replication
-		where flush_lsn = pg_current_wal_flush_lsn() and (flush_lsn - '0/0') %% 8192 = 0`
-	return s.session(ctx, s.primary, func(conn *pgx.Conn) error {
-		began := s.Ledger.Since()
-		if err := execute(ctx, conn, "select pg_switch_wal()", "begin; lock bench in share mode"); err != nil {
-			return err
-		}
-		err := s.Await(ctx, "the standbys to have a part of a record", func(ctx context.Context) error {
-			err := execute(ctx, conn, emit)
-			// The WAL writer flushes the whole pages within its delay.
-			return errors.Join(err, harness.Sleep(ctx, time.Second), s.primary.ExpectValue(ctx, "true", isCut))
-		})
-		if s.excuseSince(began); err == nil {
-			close(s.isUnderWay)
-			<-s.isOver
-		}
+	record := splitRecord(size)(s.cluster, s.primary)
+	if err := s.excusing(executing(s.primary, "select pg_switch_wal()"), record.enter, record.holds)(ctx); err != nil {
 		return err
-	})
+	}
+	close(s.isUnderWay)
+	<-s.isOver
+	return record.leave(ctx)
 }
 
 var serverCrashes = disturbance{"server-crashes", (*scene).crashPrimary, primaryLost.outage}

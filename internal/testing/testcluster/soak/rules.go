@@ -55,7 +55,7 @@ func rulesWithCells() []rareRule {
 		by("pulse.old-sender", (*cluster).powerCycleStandby, none),
 		by("follow.unopened", (*cluster).failOverAmidSavepoints, failover),
 		by("pulse.switch-wal", inScene(largeRecord, primaryLost), failover),
-		by("follow.unfinished-record", inScene(splitRecord, primaryLost), failover),
+		by("follow.unfinished-record", inScene(hugeRecord, primaryLost), failover),
 		by("vacant.starved", (*cluster).failOverToStarved, failover),
 		by("busy.hung", (*cluster).hangInPromotion, failover+generatedTTL),
 		by("vacant.stopped-first", (*cluster).bootStandbysFirst, failover, embeddedEtcd),

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
@@ -25,8 +24,8 @@ func inScene(w work, d disturbance) history {
 	return func(c *cluster, ctx context.Context, _ step) error { return c.workDespite(ctx, w, d) }
 }
 
-// splitRecord crosses the end of a segment, so a standby must be restarted (safety 3.15).
-var splitRecord = work{entry: entry{name: "split-record"}, run: func(s *scene, ctx context.Context) error {
+// hugeRecord crosses the end of a segment, so a standby must be restarted (safety 3.15).
+var hugeRecord = work{entry: entry{name: "huge-record"}, run: func(s *scene, ctx context.Context) error {
 	s.judge.excuseHost(s.leaving)
 	s.judge.excuseHost(s.staying)
 	return s.cutRecord(ctx, 17<<20)
@@ -36,7 +35,7 @@ var splitRecord = work{entry: entry{name: "split-record"}, run: func(s *scene, c
 func lastStandby(f fault.Fault) history {
 	return func(c *cluster, ctx context.Context, _ step) error {
 		m := c.Candidate(ctx)
-		other := without(c.Others(c.Turn.Leader), []*member{m})[0]
+		other := c.thirdMember(m)
 		return c.withNoSync(ctx, other, c.excusing(func(ctx context.Context) error {
 			return f.During(ctx, m.Node, fault.Wait(betweenRetransmissions))
 		}))
@@ -59,24 +58,14 @@ func (c *cluster) withoutPrimary(steps ...step) step {
 
 // holding runs the steps while a session on m has an open transaction.
 func (c *cluster) holding(m *member, statements string, steps ...step) step {
-	return func(ctx context.Context) error {
-		conn, err := c.connectTo(ctx, m, 0)
-		if err != nil {
-			return err
-		}
-		defer conn.PgConn().Conn().Close() // its server may be gone
-		if err := execute(ctx, conn, "begin; "+statements); err != nil {
-			return err
-		}
-		return runSteps(ctx, steps...)
-	}
+	transaction := c.inTransaction(m, statements)
+	return sequence(transaction.enter, sequence(steps...), transaction.leave)
 }
 
 // failOverAmidSavepoints restarts a standby during a transaction with more than 64 subtransactions.
 // It then accepts no connections until it has replayed the end of that transaction.
 func (c *cluster) failOverAmidSavepoints(ctx context.Context, fired step) error {
 	m := c.leafStandby()
-	restartpoint := func(ctx context.Context) error { return m.Execute(ctx, "checkpoint") }
 	isUnopened := c.awaiting(m.Name+" to refuse connections", func(ctx context.Context) error {
 		if err := m.Execute(ctx, "select"); err == nil || !strings.Contains(err.Error(), "57P03") {
 			return errors.Join(errors.New("it does not"), err)
@@ -84,8 +73,8 @@ func (c *cluster) failOverAmidSavepoints(ctx context.Context, fired step) error 
 		return nil
 	})
 	return c.holding(c.Turn.Leader, strings.Repeat("savepoint s; insert into transfers default values;", 70),
-		c.sql("checkpoint"), c.catchUp, restartpoint, stopService(m), startService(m), c.AwaitEtcdMembers, isUnopened,
-		c.withoutPrimary(fired))(ctx)
+		c.sql("checkpoint"), c.catchUp, executing(m, "checkpoint"), stopService(m), startService(m),
+		c.AwaitEtcdMembers, isUnopened, c.withoutPrimary(fired))(ctx)
 }
 
 // failOverBehindReports lets a query on each standby hold up the replay, without a time limit.
@@ -128,7 +117,7 @@ func (c *cluster) failOverToStarved(ctx context.Context, fired step) error {
 	thaw := func(ctx context.Context) error { return hang.End(ctx, nil) }
 	return during(hang, old, onLeader("edit-config", "--force", "-p", fmt.Sprint("max_connections=", most+1)),
 		onLeader("restart", c.Scope, old.Name, "--force"), arePaused,
-		c.withoutPrimary(c.excusing(func(ctx context.Context) error { return harness.Sleep(ctx, c.ttl) }), thaw, fired))(ctx)
+		c.withoutPrimary(c.excusing(c.letPass(c.ttl)), thaw, fired))(ctx)
 }
 
 // hangInPromotion lets pre_promote freeze the postmaster of the candidate of a switchover.
