@@ -63,7 +63,7 @@ type scene struct {
 	judge *harmJudge
 	// The synchronous standby, if there is one, is the one that leaves.
 	primary, leaving, staying *member
-	// The work closes isUnderWay when the disturbance may begin, and goes on until isOver is closed.
+	// The work closes isUnderWay when the disturbance may begin, and goes on until isOver.
 	isUnderWay, isOver chan struct{}
 }
 

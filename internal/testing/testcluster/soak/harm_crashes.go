@@ -42,7 +42,7 @@ var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, c
 	return s.cutRecord(ctx, 250_000)
 }}
 
-// cutRecord begins in a new segment, so the record's size decides whether it crosses the end of one.
+// cutRecord begins in a new segment, so the size decides whether the record crosses its end.
 // The applications have to wait meanwhile.
 func (s *scene) cutRecord(ctx context.Context, size int) error {
 	record := splitRecord(size)(s.cluster, s.primary)

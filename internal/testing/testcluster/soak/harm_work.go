@@ -226,12 +226,10 @@ func (s *scene) backUpStandby(ctx context.Context) error {
 func (s *scene) rotateLogs(ctx context.Context) error {
 	const limit = 64 << 20
 	const flood = `do $$ begin for i in 1..66 loop raise log '%', repeat('x', 1 << 20); end loop; end $$`
-	rotate := func(m *member) error {
-		const script = `cp "$0" "$0.1" && truncate -s 0 "$0"`
-		return errors.Join(s.command(m, "sh", "-c", script, m.DataDir+".log")(ctx), s.judge.files.keep(m.DataDir+".log.1"))
-	}
+	const copyTruncate = `cp "$0" "$0.1" && truncate -s 0 "$0"`
 	for _, m := range s.Members {
-		if err := rotate(m); err != nil {
+		err := s.command(m, "sh", "-c", copyTruncate, m.DataDir+".log")(ctx)
+		if err := errors.Join(err, s.judge.files.keep(m.DataDir+".log.1")); err != nil {
 			return err
 		}
 	}

@@ -26,9 +26,8 @@ func just(do func() error) step { return func(context.Context) error { return do
 
 // during keeps f on m while the steps run.
 func during(f fault.Fault, m *member, steps ...step) step {
-	return func(ctx context.Context) error {
-		return f.During(ctx, m.Node, func(ctx context.Context, _ *testcluster.Node) error { return runSteps(ctx, steps...) })
-	}
+	meanwhile := func(ctx context.Context, _ *testcluster.Node) error { return runSteps(ctx, steps...) }
+	return func(ctx context.Context) error { return f.During(ctx, m.Node, meanwhile) }
 }
 
 func renaming(from, to string) step { return just(func() error { return os.Rename(from, to) }) }
@@ -100,7 +99,7 @@ func (c *cluster) stopByHandInVain(ctx context.Context, fired step) error {
 	return runSteps(ctx, just(func() error { return m.SignalServer(syscall.SIGINT) }), fired)
 }
 
-// foundOnSpare runs the steps while the spare host creates a cluster of its own from an edited file.
+// foundOnSpare runs the steps while the spare host creates a cluster from an edited file.
 func (c *cluster) foundOnSpare(ctx context.Context, edit func() error, steps ...step) error {
 	m := c.spare
 	err := runSteps(ctx, c.command(m, c.initCommand(ctx, m, "robin")...), c.adaptFile(m), editFile(m, edit),
@@ -125,7 +124,8 @@ func (c *cluster) killFounder(ctx context.Context, fired step) error {
 
 // hook returns a command that runs the body at its first call, and a step that waits for that call.
 func (c *cluster) hook(m *member, body string) (command string, called step, err error) {
-	script, err := m.WriteFile(fmt.Sprint("hook", c.Turn.Number), `[ ! -e "$0.called" ] || exit 0; : >"$0.called"; `+body)
+	const once = `[ ! -e "$0.called" ] || exit 0; : >"$0.called"; `
+	script, err := m.WriteFile(fmt.Sprint("hook", c.Turn.Number), once+body)
 	return "sh " + script, c.awaitFile(script + ".called"), err
 }
 
