@@ -27,14 +27,15 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 	}
 	// A standby leader publishes no timeline, and may end before it publishes anything. Its
 	// source's timelines are in no key, and the cluster must replay them before it is promoted.
-	mayHaveSource := v.Settings.StandbyCluster || c.Status.Timeline == 0
+	published := postgres.Timeline(max(c.Status.Timeline, v.Internal.SentTimeline))
+	mayHaveSource := v.Settings.StandbyCluster || published == 0
 	if mayHaveSource || v.SystemID() == "" || v.StoreChanged() || isFirstRestoredBackup(v) {
 		if u := v.Upstream(); u == nil || u.NoStream {
 			return 0
 		}
 		return newest // later ones arrive by streaming
 	}
-	newest = max(newest, 1, postgres.Timeline(c.Status.Timeline), state.LastTimeline(c.History))
+	newest = max(newest, 1, published, state.LastTimeline(c.History))
 	if m := v.LeaderMember(); state.RunsAsPrimary(m) {
 		newest = max(newest, postgres.Timeline(m.Data.Timeline))
 	}

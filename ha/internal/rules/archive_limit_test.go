@@ -21,6 +21,9 @@ func TestArchiveLimit(t *testing.T) {
 		}, 1},
 		"/history": {func(_ *state.View, c *dcs.Cluster) { c.History = dcs.History{{Timeline: 2}} }, 3},
 		"/status":  {func(_ *state.View, c *dcs.Cluster) { c.Status.Timeline = 9 }, 9},
+		"our own /status, which we have not read": {func(v *state.View, c *dcs.Cluster) {
+			c.Status, v.Internal.SentTimeline = dcs.Status{}, 4
+		}, 4},
 		"/events from before and after an upgrade": {func(_ *state.View, c *dcs.Cluster) {
 			c.Events = []dcs.Event{{Timeline: 9}, {Timeline: 2}}
 		}, 2},

@@ -29,7 +29,7 @@ func (a RenewKey) foldBegin(now time.Time, v *View, _ uint64) {
 	v.AskedTTL, v.Lease.Internal.StatusOmitted = a.Request.TTL, a.Request.Status == nil || v.IsPositionOld(now)
 	v.Failsafe.Writing = a.Request.Failsafe
 	if s := a.Request.Status; s != nil {
-		v.Lease.Internal.Optime = s.Optime
+		v.Lease.Internal.Optime, v.Internal.SentTimeline = s.Optime, s.Timeline
 	}
 	if a.Request.Timeline != 0 { // only a read shows that it is reserved
 		v.Lease.Reserves, v.Store.Stale, v.Store.Urgent = v.Lease.Reserves-1, true, true

@@ -139,6 +139,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	}
 	before := s.Cluster
 	s.Known, s.Cluster, s.Sent, s.At = true, e.Cluster, e.Sent, now
+	v.Internal.SentTimeline = 0
 	foldOtherVersion(now, v, &before)
 	FoldSlots(now, v, &before)
 	s.Seen = max(s.Seen, e.Cluster.Version)

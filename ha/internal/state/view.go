@@ -107,6 +107,9 @@ type ViewInternal struct {
 	GaveUpKind nodeapi.GaveUpKind `json:",omitempty"`
 	// FenceFault is the kind of Fence.Problem.
 	FenceFault FaultKind `json:",omitempty"`
+	// SentTimeline is the timeline that a renewal has sent for /status since the last read of the
+	// store. A leader does not read the store again for its own writes.
+	SentTimeline uint32 `json:",omitempty"`
 	// ReloadIgnored is when we last released the leader key because our standby had not read
 	// synchronous_standby_names within W.
 	ReloadIgnored time.Time `json:",omitzero"`
