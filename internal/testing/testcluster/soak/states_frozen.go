@@ -33,16 +33,19 @@ func frozenStates() []state {
 		frozen("autovacuum-launcher", onPrimary, "autovacuum launcher", holdsUpStop),
 		frozen("archiver", onPrimary, "archiver", holdsUpStop),
 		{name: "frozen-backend", hold: freezeBackend, expectation: holdsUpStop},
+		// /sync names a new standby only when each WAL sender uses the new list.
 		{name: "frozen-wal-sender", place: onStandby, hold: freezeSenderOf, expectation: expectation{
-			lacksStandby: []string{lostStandby}, mayRefuse: true, delays: holdsUpStop.delays,
+			lacksStandby: []string{lostStandby}, strictNeedsRepair: []string{lostPrimary},
+			mayRefuse: true, delays: holdsUpStop.delays,
 		}},
 		// The postmaster passes a reload on, so the primary cannot get another synchronous standby.
 		{name: "frozen-postmaster", hold: freezePostmaster, expectation: expectation{
 			strictNeedsRepair: []string{lostStandby}, mayRefuse: true,
 			delays: map[string]time.Duration{switchover: stalledStop, agentRestart: stalledStop},
 		}},
+		// A promotion in strict mode needs a reload too, and no other standby may be in /sync.
 		{name: "frozen-standby-postmaster", place: onStandby, hold: freezePostmaster, expectation: expectation{
-			lacksStandby: []string{lostPrimary}, mayRefuse: true,
+			strictNeedsRepair: []string{lostPrimary}, mayRefuse: true,
 			delays: map[string]time.Duration{lostPrimary: stalledStop, switchover: stalledStop},
 		}},
 		frozen("standby-checkpointer", onStandby, "checkpointer", expectation{}),
