@@ -3,7 +3,7 @@
 
 # $(call marked,MARK,DIRECTORY) matches the tests whose comment ends with //tier:MARK.
 marked = '$(or $(shell scripts/marked-tests $(1) $(2)),$(error cannot divide the tests of $(2)))'
-# The tests of e2e and postgres/instance in `make test`. It has no Consul, etcd 3.6, ZooKeeper or Barman.
+# The tests of e2e and postgres/instance in `make test`. It has no Consul, etcd 3.5 or 3.6, ZooKeeper or Barman.
 CORE_CLUSTER_TESTS = $(call marked,core,e2e)
 CORE_INSTANCE_TESTS = $(call marked,core,postgres/instance)
 # The tests of the simulator in `make test-slow`.

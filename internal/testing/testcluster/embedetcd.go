@@ -158,6 +158,14 @@ func (e *EmbedEtcd) Thaw(which ...int) error {
 	return errors.Join(errs...)
 }
 
+// SignalEtcd signals the node's embedded etcd, and not its agent.
+func (n *Node) SignalEtcd(sig syscall.Signal) error {
+	if procs.Signal(procs.Find(n.matchEtcd()), n.matchEtcd(), sig) == 0 {
+		return fmt.Errorf("%s runs no etcd", n.Name)
+	}
+	return nil
+}
+
 // matchEtcd matches the agent's child process that runs etcd. Releases before 0.5.0 have none.
 func (n *Node) matchEtcd() procs.Match {
 	ours := procs.WithEnv(n.envMarker())

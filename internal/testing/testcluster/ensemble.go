@@ -4,8 +4,10 @@ package testcluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"syscall"
 	"time"
 
@@ -108,6 +110,39 @@ func (e *ensemble) Wipe(which ...int) error {
 			return fmt.Errorf("wipe the store at %s: it runs", s.Address)
 		}
 		if err := os.RemoveAll(s.DataDir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Restorable is a store whose servers have disks that can be rolled back.
+type Restorable interface {
+	// TakeSnapshot copies the data of all running servers, as a snapshot of their disks does.
+	TakeSnapshot(ctx context.Context) error
+	// RestoreSnapshot gives the stopped servers that data. It uses the snapshot up.
+	RestoreSnapshot() error
+}
+
+const snapshotSuffix = ".snapshot"
+
+func (e *ensemble) TakeSnapshot(ctx context.Context) error {
+	err := e.Freeze()
+	for _, s := range e.servers {
+		out, errCopy := exec.CommandContext(ctx, "cp", "-aT", s.DataDir, s.DataDir+snapshotSuffix).CombinedOutput()
+		if errCopy != nil {
+			err = errors.Join(err, fmt.Errorf("copy %s: %w: %s", s.DataDir, errCopy, out))
+		}
+	}
+	return errors.Join(err, e.Thaw())
+}
+
+func (e *ensemble) RestoreSnapshot() error {
+	if err := e.Wipe(); err != nil {
+		return err
+	}
+	for _, s := range e.servers {
+		if err := os.Rename(s.DataDir+snapshotSuffix, s.DataDir); err != nil {
 			return err
 		}
 	}

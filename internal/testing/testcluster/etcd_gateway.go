@@ -151,6 +151,20 @@ func (g etcdGateway) MoveLeader(ctx context.Context, address string) error {
 	return current.call(ctx, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, nil)
 }
 
+// SetQuotaAlarm raises or disarms the alarm NOSPACE, which a member raises when its database has
+// reached the quota. While it lasts, etcd refuses writes and renews leases.
+func (g etcdGateway) SetQuotaAlarm(ctx context.Context, server int, isRaised bool) error {
+	id, _, err := g.forMember(g.addresses[server]).status(ctx)
+	if err != nil {
+		return err
+	}
+	request := map[string]any{"action": "DEACTIVATE", "memberID": id, "alarm": "NOSPACE"}
+	if isRaised {
+		request["action"] = "ACTIVATE"
+	}
+	return g.call(ctx, "/v3/maintenance/alarm", request, nil)
+}
+
 // call sends one request to the first member that responds.
 func (g etcdGateway) call(ctx context.Context, path string, body, reply any) error {
 	token, errLogin := g.logIn(ctx)

@@ -18,6 +18,40 @@ func (c *Cluster) Drop(from, to *Node) error { return c.setNeighbour(from, to, b
 // Deliver ends a Drop.
 func (c *Cluster) Deliver(from, to *Node) error { return c.setNeighbour(from, to, c.macOf(from, to)) }
 
+// blackholeRouter is an unused address, which DropPorts gives the hardware address blackholeMAC.
+const blackholeRouter = nodeAddressPrefix + "253"
+
+// DropPorts acts like a firewall on the node. It discards the packets between the node and all
+// other hosts that have one of these TCP ports at either end. It needs the layout Namespaces.
+func (n *Node) DropPorts(ports ...string) error { return n.changePortRules("add", ports) }
+
+// DeliverPorts ends a DropPorts.
+func (n *Node) DeliverPorts(ports ...string) error { return n.changePortRules("del", ports) }
+
+func (n *Node) changePortRules(verb string, ports []string) error {
+	if n.ns == nil {
+		return errors.New("drop packets: the cluster has no namespaces")
+	}
+	change := func(ns *namespace, dev, destination string) error {
+		lines := []string{
+			"neighbour replace " + blackholeRouter + " lladdr " + blackholeMAC + " dev " + dev + " nud permanent",
+			"route replace default via " + blackholeRouter + " table 99",
+		}
+		for _, port := range ports {
+			for _, end := range []string{"sport", "dport"} {
+				const rule = "rule %s to %s ipproto tcp %s %s table 99"
+				lines = append(lines, fmt.Sprintf(rule, verb, destination, end, port))
+			}
+		}
+		return ns.ip(lines...)
+	}
+	err := errors.Join(change(n.ns, "eth0", "all"), change(n.c.hub, "br0", n.Host))
+	for _, other := range n.Others() {
+		err = errors.Join(err, change(other.ns, "eth0", n.Host))
+	}
+	return err
+}
+
 // Throttle limits the traffic to the node to the given Mbit/s. 0 removes the limit. It needs the
 // layout Namespaces.
 func (n *Node) Throttle(mbit int) error {

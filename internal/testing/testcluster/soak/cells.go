@@ -26,7 +26,7 @@ func newCell(name string, play action, surroundings ...string) cell {
 
 // allCells lists the groups in the order in which they are played.
 func allCells() []cell {
-	return slices.Concat(stateCells(), callCells(), harmCells(), ruleCells())
+	return slices.Concat(stateCells(), callCells(), harmCells(), ruleCells(), storeCells())
 }
 
 // Selection chooses cells. Its zero value chooses all.

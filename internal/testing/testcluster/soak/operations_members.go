@@ -106,12 +106,6 @@ func (c *cluster) loseMajority(ctx context.Context) error {
 	c.round.isDisturbed = true
 	c.logf("only %s survives", survivor.Name)
 	c.AllowNotice(finding.ArchiveGap, "pg_receivewal") // a recovered DCS skips timeline numbers
-	namesRecovery := func(ctx context.Context) error {
-		if out, _ := c.RunCtl(ctx, "list"); !strings.Contains(out, "tanistctl etcd recover") { // it exits with 1
-			return fmt.Errorf("it says: %s", out)
-		}
-		return nil
-	}
 	recoverEtcd := c.ctlOnce("etcd", "recover", "--force")
 	again := func(ctx context.Context) error {
 		if c.CheckEtcdMembers(ctx) == nil {
@@ -121,11 +115,19 @@ func (c *cluster) loseMajority(ctx context.Context) error {
 	}
 	lost := onHosts(fault.PowerCut, c.Others(survivor))
 	err := lost.During(ctx, nil, func(ctx context.Context, _ *testcluster.Node) error {
-		return runSteps(ctx, c.awaiting("list to name the way back", namesRecovery), c.repeatableAs(recoverEtcd, again),
+		return runSteps(ctx, c.awaiting("list to name the way back", c.checkNamesRecovery),
+			c.repeatableAs(recoverEtcd, again),
 			func(ctx context.Context) error { return c.AwaitSurvivorLeads(ctx, survivor) }, c.findLeader)
 	})
 	if err != nil {
 		return err
 	}
 	return c.repeatable(sequence(c.AwaitEtcdMembers, c.catchUp))(ctx)
+}
+
+func (c *cluster) checkNamesRecovery(ctx context.Context) error {
+	if out, _ := c.RunCtl(ctx, "list"); !strings.Contains(out, "tanistctl etcd recover") { // it exits with 1
+		return fmt.Errorf("it says: %s", out)
+	}
+	return nil
 }
