@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
@@ -124,7 +125,8 @@ func (c *cluster) takeFullBackup(ctx context.Context) error {
 // must not expire the last full backup, however many attempts it takes.
 func (c *cluster) awaitScheduledBackup(ctx context.Context) error {
 	successes := func() int { return strings.Count(c.Turn.Leader.Log(), "full backup has succeeded") }
-	before, due := successes(), time.Now().UTC().Add(70*time.Second)
+	before, due := successes(), time.Now().UTC().Add(70*time.Second).Truncate(time.Minute)
+	isDue := func(ctx context.Context) error { return harness.Sleep(ctx, time.Until(due)) }
 	schedule := func(when string) step {
 		return c.tanistctl("edit-config", "--force", "-s", "tanist.backups.full="+when)
 	}
@@ -135,9 +137,12 @@ func (c *cluster) awaitScheduledBackup(ctx context.Context) error {
 		return nil
 	})
 	c.restorePoints.requests++
-	gone, err := c.withNewBackup(ctx, sequence(schedule(due.Format("4 15 * * *")), hasSucceeded))
+	gone, err := c.withNewBackup(ctx, sequence(schedule(due.Format("4 15 * * *")), isDue, hasSucceeded))
 	if err == nil && gone != "" {
 		err = fmt.Errorf("one scheduled backup has expired the last full backup, %s", gone)
+	}
+	if err == nil && c.awaitCallRepair() { // the finding about a failed tool lasts until the next backup
+		err = c.takeFullBackup(ctx)
 	}
 	return errors.Join(err, schedule(distantSchedule())(ctx))
 }
