@@ -175,6 +175,8 @@ var (
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"or processes outlived the postmaster or SIGKILL")
+	exemptLateDismissal = newExemption("stop-watchdog-late-agent", "A14",
+		"the agent was short of CPU time during a shutdown, and the watchdog's timeout was at most 2 s")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",
 		"another fault or maintenance mode fell into the outage of the store")
 	exemptWorkInMaintenance = newExemption("task-in-maintenance", "safety 9.1, 9.3",

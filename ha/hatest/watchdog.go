@@ -234,7 +234,9 @@ func (d *watchdog) reset() {
 	n, w := d.n, d.n.w
 	w.logf("%s watchdog resets the machine", n.name)
 	w.resets++
-	if !d.isResetJustified() || !w.exempt(exemptWatchdogReset) {
+	isExcused := d.isResetJustified() && w.exempt(exemptWatchdogReset) ||
+		d.isAgentTooLate() && w.exempt(exemptLateDismissal)
+	if !isExcused {
 		w.violate("the watchdog resets the machine of %s although nothing is wrong with it: %s",
 			n.name, w.describeNodes())
 	}
@@ -264,6 +266,14 @@ func (d *watchdog) isResetJustified() bool {
 	hadNoChance := n.agent != d.owner && n.agent != d.successor
 	return n.agent == nil || hadNoChance || n.frozen || n.pausedUntil.After(d.keptAliveAt) ||
 		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.server.BeingKilled()
+}
+
+// isAgentTooLate reports whether an agent that is short of CPU time had only a moment in which to
+// stop the device: the guard lets a shutdown checkpoint go on after the lease has ended.
+func (d *watchdog) isAgentTooLate() bool {
+	n := d.n
+	return n.throttledUntil.After(d.keptAliveAt) && n.server.Stopping() &&
+		n.w.clock.Now.Sub(d.keptAliveAt) <= 2*time.Second
 }
 
 // watchdogFault injects a fault of this profile, or an ordinary one.
