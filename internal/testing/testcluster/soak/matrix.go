@@ -84,7 +84,7 @@ func (x Matrix) playOnOneCluster(
 	ctx context.Context, j *cellJournal, batch []cell, isAlone bool,
 ) (left []cell, err error) {
 	random := rand.New(rand.NewPCG(x.Seed, uint64(crc32.ChecksumIEEE([]byte(batch[0].name)))))
-	surroundings := withStore(slices.Concat(batch[0].surroundings, x.Surroundings), random)
+	surroundings := withStore(batch[0].surroundings, x.Surroundings, random)
 	if earlier := j.last(batch[0].name); earlier != nil && earlier.Failure != nil {
 		// A repetition proves nothing on another version or store.
 		surroundings, batch, left = earlier.Surroundings, batch[:1], batch[1:]
@@ -110,13 +110,14 @@ func (x Matrix) playOnOneCluster(
 	return left, nil
 }
 
-// withStore adds a drawn store, unless the surroundings name one.
-func withStore(names []string, random *rand.Rand) []string {
+// withStore joins the surroundings of a cell and those that are wanted for all. They get one store:
+// the cell's own, or the wanted one, or a drawn one.
+func withStore(own, wanted []string, random *rand.Rand) []string {
 	stores := slices.DeleteFunc(surroundings(), func(s surrounding) bool { return s.choice != storeChoice })
-	if slices.ContainsFunc(names, func(name string) bool { return named(stores, name) != nil }) {
-		return names
-	}
-	return append(names, pick(random, stores).name)
+	isStore := func(name string) bool { return named(stores, name) != nil }
+	names := slices.Concat(own, wanted, []string{pick(random, stores).name})
+	store := names[slices.IndexFunc(names, isStore)]
+	return append(slices.DeleteFunc(names, isStore), store)
 }
 
 // replayCell is the command that plays a failed cell again.

@@ -73,7 +73,7 @@ func catalogStates() (all []state) {
 	}
 	// A rewrite ends by itself, or is terminated after 10 s if its commit keeps a standby away.
 	const delay = rewriteTime + 10*time.Second
-	for _, catalog := range []string{"pg_authid", "pg_class"} {
+	for _, catalog := range []string{"pg_class", "pg_proc"} {
 		all = append(all, state{
 			name: "rewriting-" + catalog, isBrief: true,
 			hold: func(c *cluster, m *member) held { return c.rewriteCatalog(m, catalog) },
