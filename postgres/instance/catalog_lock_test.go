@@ -89,6 +89,25 @@ func TestCatalogLockOfALostPrimary(t *testing.T) {
 	}
 }
 
+// TestReloadsWaitOnceForABlockedLogin: a promotion in strict mode needs two reloads within the ttl.
+func TestReloadsWaitOnceForABlockedLogin(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	a := newPrimary(t, cfg)
+	locker := a.keptSession()
+	locker("BEGIN; LOCK pg_db_role_setting") // blocks only logins, whose backends stay
+	reload := func() {
+		a.ReloadNext()
+		if reloaded, err := a.Reconfigure(t.Context(), cfg.Settings); !reloaded || err != nil {
+			t.Fatalf("reloaded: %t, %v", reloaded, err)
+		}
+	}
+	const logins = "(SELECT count(*)::text FROM pg_locks WHERE NOT granted)"
+	reload()
+	locker("SELECT set_config('test.logins', " + logins + ", true)")
+	reload()
+	locker("DO $$ BEGIN ASSERT " + logins + " = nullif(current_setting('test.logins'), '0'); END $$; COMMIT")
+}
+
 // TestCatalogLocksInTheWAL: only a catalog's lock counts, and only until its transaction ends. So a
 // standby that is merely slow does not count as locked.
 //

@@ -140,11 +140,21 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 }
 
 // tryConfigLoadTime gives up early, because the reload that follows may repair logins that hang.
+// It does not wait again right afterwards, because a promotion needs several reloads within a ttl.
 func (i *Instance) tryConfigLoadTime(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout)
+	if at := i.loginHungAt.Load(); at != nil && time.Since(*at) < session.OptionalLoginTimeout {
+		return "", errLoginHangs
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, session.OptionalLoginTimeout, errLoginHangs)
 	defer cancel()
-	return configLoadTime(ctx, i.queryUnlessLocked)
+	answer, err := configLoadTime(ctx, i.queryUnlessLocked)
+	if err != nil && errors.Is(context.Cause(ctx), errLoginHangs) {
+		i.loginHungAt.Store(new(time.Now()))
+	}
+	return answer, err
 }
+
+var errLoginHangs = errors.New("a login has got no answer")
 
 // queryUnlessLocked does not try a login that is known to block: a promotion may be waiting.
 func (i *Instance) queryUnlessLocked(ctx context.Context, query string) ([][]*string, error) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/pg/binaries"
@@ -28,10 +29,11 @@ type Instance struct {
 	cfg Config
 	log *slog.Logger
 
-	life          *background.Group // ends with Close
-	taskMu        sync.Mutex        // held while a task runs
-	needsReload   atomic.Bool       // the next Configure reloads the server even if no file changes
-	watchesStream atomic.Bool       // see watchStream
+	life          *background.Group         // ends with Close
+	taskMu        sync.Mutex                // held while a task runs
+	needsReload   atomic.Bool               // the next Configure reloads the server even if no file changes
+	watchesStream atomic.Bool               // see watchStream
+	loginHungAt   atomic.Pointer[time.Time] // when tryConfigLoadTime last gave up
 	// an adopted server may not have loaded the files that an earlier agent wrote
 	needsAdoptedConfigCheck atomic.Bool
 	adoptedCheckMu          sync.Mutex // keeps an opening from beginning during that check
