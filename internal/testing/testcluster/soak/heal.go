@@ -125,3 +125,14 @@ func (c *cluster) warningsOf(d doctor.Diagnosis) error {
 	})
 	return c.Undeserved(d)
 }
+
+// doubtsOf returns nil if doctor promises that commits return after a failover. A cluster in strict
+// mode may count as healed although they would wait, but that warning is no promise.
+func (c *cluster) doubtsOf(d doctor.Diagnosis) error {
+	for _, f := range d.Findings {
+		if f.Kind == finding.CommitsWouldWait {
+			return errors.New(f.Message)
+		}
+	}
+	return c.warningsOf(d)
+}

@@ -43,7 +43,7 @@ func (c *cluster) drill(ctx context.Context) error {
 	c.round.isDisturbed = true
 	c.logf("doctor says %s; %s loses power", d.Status, old.Name)
 	err = fault.PowerCut.During(ctx, old.Node, func(ctx context.Context, _ *testcluster.Node) error {
-		if c.warningsOf(d) != nil {
+		if c.doubtsOf(d) != nil {
 			return c.Idle(ctx)
 		}
 		c.round.count("check of doctor's promise")

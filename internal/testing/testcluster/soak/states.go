@@ -196,7 +196,7 @@ const usualNotice = 4 * time.Second
 func (c *cluster) enterState(ctx context.Context, s state, h held) (isPromised bool, err error) {
 	ask := func(ctx context.Context) error {
 		d, err := c.Turn.Leader.Diagnose(ctx)
-		warnings := c.warningsOf(d)
+		warnings := c.doubtsOf(d)
 		c.logf("doctor says %s: %v", d.Status, warnings)
 		isPromised = warnings == nil && !s.isHidden
 		return err
