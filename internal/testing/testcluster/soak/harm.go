@@ -51,7 +51,7 @@ var calmMinute = operation("calm", "a DBA works, and a standby comes and goes", 
 	needing(nil, "killed backend", preparedChore, "DDL")
 
 func (c *cluster) workForAMinute(ctx context.Context) error {
-	w := deal(everydayWork(), uint64(c.born.Unix()), c.Turn.Number)
+	w := pick(c.random, everydayWork())
 	c.round.count("work " + w.name)
 	return errors.Join(c.workDespite(ctx, w, standbyAway), c.monitor(ctx),
 		harness.Sleep(ctx, time.Minute-time.Since(c.round.began)))
