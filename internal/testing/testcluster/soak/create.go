@@ -29,7 +29,7 @@ func (c *cluster) create(ctx context.Context) error {
 		c.tanistctl("backup", "--setup", "--force", "--incremental", "*/4 * * * *", "--verify", "7 * * * *",
 			"--full", fmt.Sprintf("*/%.0f * * * *", fullBackupInterval.Minutes())),
 		c.joinOthers,
-		func(ctx context.Context) error { return c.Patch(ctx, c.Settings) },
+		c.repeatable(func(ctx context.Context) error { return c.Patch(ctx, c.Settings) }),
 		c.loadProxy, c.startApplications, c.subscriber.startServer, c.subscriber.subscribe)
 }
 

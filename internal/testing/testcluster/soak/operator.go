@@ -98,9 +98,10 @@ var (
 	// alreadyDone matches the refusals of a repeated command whose first run has done the work.
 	alreadyDone = regexp.MustCompile(`already paused|is not paused|has already been rolled back|` +
 		`already has the data of PostgreSQL|has no record of a member|already in the required state`)
-	// busy matches the refusals that the load or the backup schedule can cause without a fault.
+	// busy matches the refusals that the load, the backup schedule or a move of etcd's leader can
+	// cause without a fault.
 	busy = regexp.MustCompile(`maximum_lag_on_failover|restore --cancel|is already running|deadlock detected|` +
-		`failsafe mode ends within`)
+		`raft proposal dropped|failsafe mode ends within`)
 	// hintedCommand matches what a refusal may ask for before the command is repeated.
 	hintedCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --cancel)`)
 )
