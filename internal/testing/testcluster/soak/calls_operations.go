@@ -31,8 +31,8 @@ type callOperation struct {
 // callOutage is what the manual lets an operation cost the applications.
 type callOutage struct {
 	outageTTLs int
-	// waitsFor are the beginnings of the kinds of calls for which commits may wait, while those hang
-	// or keep failing.
+	// waitsFor are the beginnings of the kinds of calls for which commits may wait, while those
+	// hang or keep failing.
 	waitsFor []string
 }
 
