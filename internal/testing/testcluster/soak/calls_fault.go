@@ -48,19 +48,16 @@ func (c *cluster) withCallFault(ctx context.Context, f callFault, mayWait bool, 
 	var errFault error
 	go func() {
 		defer close(c.round.callRepaired)
-		for !c.shims().haveStruck() && harness.Sleep(playing, 100*time.Millisecond) == nil {
-		}
-		if c.shims().haveStruck() {
+		if c.shims().awaitStrike(playing) {
 			errFault = c.sufferCallFault(ctx, f, mayWait)
+		} else {
+			c.round.skipped = fmt.Sprintf("call %d of %s never came", f.number, f.kind)
 		}
 		errFault = errors.Join(errFault, c.shims().repair())
 	}()
 	err := play(ctx)
 	endPlay()
 	<-c.round.callRepaired
-	if !c.shims().haveStruck() {
-		c.round.skipped = fmt.Sprintf("call %d of %s never came", f.number, f.kind)
-	}
 	_, log, errLog := c.shims().count()
 	c.logf("the calls were:\n%s", log)
 	return errors.Join(err, errFault, errLog)

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 )
 
 // withShims is the surrounding of the cells in which a call fails.
@@ -90,4 +92,14 @@ func (s shims) repair() error { return os.RemoveAll(s.file("fault")) }
 func (s shims) haveStruck() bool {
 	_, err := os.Stat(s.file("struck"))
 	return err == nil
+}
+
+// awaitStrike reports whether a call has gone wrong before ctx has ended.
+func (s shims) awaitStrike(ctx context.Context) bool {
+	for !s.haveStruck() {
+		if harness.Sleep(ctx, 100*time.Millisecond) != nil {
+			return s.haveStruck()
+		}
+	}
+	return true
 }
