@@ -138,7 +138,8 @@ var serverEntries = []Entry{{
 	Kind: "archive-backlog", Severity: warning, OfArchive: true,
 	Meaning: "A former primary had WAL files that were not archived yet, and has saved them in a separate directory. " +
 		"Its agent has not been able to archive them so far.",
-	Remedy: "fix archive_command; the agent keeps trying",
+	Remedy: "fix archive_command, and the agent keeps trying; if the archive refuses a .partial file because it " +
+		"has one of that name, delete the file's .ready marker in DATADIR.unarchived, and move the file away",
 }, {
 	Kind: "archive-gap", Severity: warning, OfArchive: true,
 	Meaning: "Some WAL from around a promotion may be missing from the archive. Point-in-time recovery (PITR) from " +

@@ -173,6 +173,7 @@ func (c *cluster) followRemedies(ctx context.Context, findings []finding.Finding
 	done := map[string]bool{"backup --status": true, "backup --setup": true}
 	for _, f := range findings {
 		c.closeArchiveGap(ctx, f)
+		c.dropRefusedPartials(ctx, f)
 		for _, match := range remedyCommand.FindAllStringSubmatch(f.Remedy, -1) {
 			args := strings.Fields(match[1])
 			if args[0] == "reinit" {
@@ -202,4 +203,20 @@ func (c *cluster) closeArchiveGap(ctx context.Context, f finding.Finding) {
 	c.logf("finding %s: %s", f.Kind, f)
 	c.applyRemedy(ctx, string(f.Kind), "backup")
 	c.AllowNotice(f.Kind, f.Message)
+}
+
+// dropRefusedPartials follows the remedy for a former primary's .partial file, if pgBackRest has
+// refused it for its name. Two promotions within one segment cause that.
+func (c *cluster) dropRefusedPartials(ctx context.Context, f finding.Finding) {
+	for _, m := range c.Members {
+		if f.Kind != finding.ArchiveBacklog || f.Member != m.Name || !strings.Contains(f.Remedy, ".partial") ||
+			!strings.Contains(m.Log(), ".partial' already exists") {
+			continue
+		}
+		c.round.count("remedy for " + string(f.Kind))
+		const script = `rm "$0".unarchived/*/archive_status/*.partial.ready "$0".unarchived/*/*.partial`
+		if err := c.command(m, "sh", "-c", script, m.DataDir)(ctx); err != nil {
+			c.logf("the remedy for %s has failed", f.Kind)
+		}
+	}
 }

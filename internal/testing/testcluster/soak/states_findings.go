@@ -47,7 +47,8 @@ func findingStates() []state {
 const archiverIsStuck = `exists (select from pg_ls_archive_statusdir()
 	where name like '%.ready' and now() - modification > '3 s')`
 
-const loginDelay = 3 * time.Second
+// loginDelay is below the connection timeout of the applications.
+const loginDelay = 2 * time.Second
 
 func (c *cluster) reloadFile(m *member) step { return c.ctlOnce("reload", c.Scope, m.Name, "--force") }
 
