@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -73,6 +76,9 @@ func (c *cluster) useStore(s *externalStore) {
 	c.store, c.ttl = s, max(c.ttl, s.ttl)
 	c.Set("ttl", c.ttl.Seconds())
 	c.Set("failsafe_mode", true) // only the files for etcd have it, and the guide asks for it
+	if s.name != zooKeeper {     // each request of the harness to ZooKeeper costs a session
+		c.onBuilt = append(c.onBuilt, c.ageStore)
+	}
 	if s.name == externalEtcd {
 		c.onBuilt = append(c.onBuilt, c.requirePasswords, c.handOutCredentials)
 	}
@@ -87,6 +93,20 @@ func (c *cluster) useStore(s *externalStore) {
 		}
 		return nil
 	})
+}
+
+// ageStore gives the store the long log of one that has been in use. A restarted Consul needs time
+// to replay it, and a wiped etcd does not soon reach the position that an older token names.
+func (c *cluster) ageStore(ctx context.Context) error {
+	ctx, cancel := c.WithTimeout(ctx)
+	defer cancel()
+	var writes errgroup.Group
+	writes.SetLimit(2)
+	for i := range 1000 {
+		write := func(ctx context.Context) error { return c.Store.Put(ctx, "/other", strconv.Itoa(i)) }
+		writes.Go(func() error { return testcluster.Await(ctx, "a write to the store", write) })
+	}
+	return writes.Wait()
 }
 
 // etcdUser has the permissions that the reference names, also in the namespaces of moveKeys.
