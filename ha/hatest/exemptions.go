@@ -51,6 +51,8 @@ var (
 		"the winner's last poll of it had no answer")
 	exemptNoPosition = newExemption("loss-standby-without-position", "risk 1",
 		"its last answer had no exact position, and its agent was not about to start a sound server")
+	exemptJustCloned = newExemption("loss-standby-just-cloned", "risk 1",
+		"it answered that it had no data, at most a second after its clone had ended")
 	exemptUnknownStandby = newExemption("loss-standby-unknown", "C6",
 		"the winner has not read its member key yet, within 10 s of a fault")
 	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",

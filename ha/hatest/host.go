@@ -92,6 +92,9 @@ func (c taskCaller) Reached(p postgres.Phase) {
 func (c taskCaller) Done(o postgres.Outcome, err error) {
 	if c.a.taskID == c.id {
 		c.a.taskID = 0
+		if t := c.a.machine.View().Task; t != nil && t.Task.Kind == postgres.TaskClone {
+			c.a.n.cloneEndedAt = c.a.n.w.clock.Now
+		}
 	}
 	e := ha.TaskDone{ID: c.id, Outcome: o}
 	if err != nil {

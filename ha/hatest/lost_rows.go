@@ -190,7 +190,7 @@ func (w *World) recordElection(a *agent) {
 		case n.memberName == a.n.memberName || n.agent == nil || n.hasOtherDatabaseThan(a.n):
 			continue
 		case w.isAboutToStart(n, a):
-			e.standbys = append(e.standbys, standbySnapshot{n.name, n.server.Log(), w.whyDataAreReplaced(n)})
+			e.standbys = append(e.standbys, standbySnapshot{n.name, n.server.Log(), w.whyStartIsNotAwaited(n, a)})
 			continue
 		case !isStandby:
 			continue
@@ -219,8 +219,12 @@ func (w *World) isAboutToStart(n *node, a *agent) bool {
 		!w.areDisconnected(n, a.n) && n.election.at.Before(p.at)
 }
 
-// whyDataAreReplaced returns an exemption if the data of n can never lead the cluster again.
-func (w *World) whyDataAreReplaced(n *node) exemption {
+// whyStartIsNotAwaited returns the exemption under which a may lead before the stopped server of n
+// has started. No election waits for a clone, and an agent needs a moment to see that it has ended.
+func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
+	if p := a.polls[n.memberName]; p.answer.NoData && p.at.Sub(n.cloneEndedAt) <= time.Second {
+		return exemptJustCloned
+	}
 	c, err := w.cluster()
 	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil
 	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {

@@ -66,6 +66,7 @@ type node struct {
 
 	election       election
 	namedUntil     time.Time     // a failover by an operator lets it lose rows until then
+	cloneEndedAt   time.Time     // the end of its last clone
 	taggedUntil    time.Time     // when its settings last changed while it was tagged nofailover
 	checkedPID     int           // the last postmaster whose rows were checked
 	refusesAgent   bool          // its server refuses the logins of its agent

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,8 +23,12 @@ import (
 //evidence:c19
 //tier:slow
 func TestSeeds(t *testing.T) {
+	profile := Profile(strings.TrimPrefix(*profileFlag, "everything"))
+	if !slices.Contains(profiles, profile) {
+		t.Fatalf("there is no profile %q; these exist besides everything: %v", profile, profiles)
+	}
 	if *seedFlag != 0 {
-		r := Run(Options{Seed: *seedFlag, Profile: Profile(*profileFlag)})
+		r := Run(Options{Seed: *seedFlag, Profile: profile})
 		fmt.Print(r.Log)
 		if r.Violation != "" {
 			t.Fatal(r.Violation)
@@ -36,7 +41,7 @@ func TestSeeds(t *testing.T) {
 	}
 	sum := newRunStats()
 	if *profileFlag != "" {
-		sum.add(playProfile(t, Profile(strings.TrimPrefix(*profileFlag, "everything")), *firstFlag, seedCount()))
+		sum.add(playProfile(t, profile, *firstFlag, seedCount()))
 	} else {
 		for _, p := range profiles {
 			sum.add(playProfile(t, p, *firstFlag, seedsForProfile(p)))
