@@ -24,8 +24,12 @@ func findingStates() []state {
 	return []state{
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
+		// A switchover to this member only warns. It then gives the key up, and another member leads.
 		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
-			expectation: expectation{lacksStandby: []string{lostPrimary}, mayRefuse: true}},
+			expectation: expectation{
+				lacksStandby: []string{lostPrimary}, mayRefuse: true,
+				delays: map[string]time.Duration{switchover: 15 * time.Second},
+			}},
 		{name: "restart-pending", hold: raiseConnections},
 		{name: "connections-full", hold: fillConnections},
 		{name: "paused-member", place: onStandby, hold: pauseMember,
