@@ -7,20 +7,30 @@ import (
 )
 
 // LastLeader returns the current or most recent leader, or "" if it is unknown.
+//
+// No key names all leaders. The history lacks the first one and those of a standby cluster, the
+// events lack those of maintenance mode, and only the history has those that Patroni has run. A line
+// of the history has the timeline that ended. That may be older than the timeline of an earlier
+// leader, so an event is trusted over it only if no later timeline has been reserved.
 func LastLeader(c dcs.Cluster) string {
 	if c.Leader != nil && c.Leader.Name != "" {
 		return c.Leader.Name
 	}
-	var last dcs.HistoryLine
+	var line dcs.HistoryLine
 	if n := len(c.History); n > 0 {
-		last = c.History[n-1]
+		line = c.History[n-1]
 	}
-	// The history lacks the first leader and the leaders of a standby cluster. The events lack
-	// leaders run by Patroni.
-	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
-		return c.Events[n-1].Leader
+	var event dcs.Event
+	if n := len(c.Events); n > 0 {
+		event = c.Events[n-1]
 	}
-	return last.Leader
+	switch status, reserved := c.Status, c.Reserved.Timeline; {
+	case status.Leader != "" && status.Timeline == reserved && reserved > max(line.Timeline, event.Timeline):
+		return status.Leader
+	case event.Timeline > line.Timeline && (line.Leader == "" || event.Timeline >= reserved):
+		return event.Leader
+	}
+	return line.Leader
 }
 
 // PromotedByHand names a member of a standby cluster whose server was promoted in maintenance
