@@ -83,7 +83,7 @@ func (d duty) whyNoStream(n, l *node) exemption {
 		return exemptCopyUnserved
 	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)):
 		return exemptCopyCascades
-	case hasData && isPrefix && o.Standby && !s.RefusesTimeline():
+	case hasData && isPrefix && o.Standby && !s.RefusesTimeline() && !s.NeedsWALRemovedBy(l.server):
 		return d.whyLeaderIsUnknown(n, l)
 	case s.Faults.StuckBackend && hasData:
 		return exemptCopyStopStalls

@@ -138,8 +138,12 @@ func (s *Server) ReplayPaused() bool { return s.limits.paused }
 // have. It has to be reinitialized, because it is a new copy or its archive hangs.
 func (s *Server) Unserved(up *Server) bool {
 	isNew := s.onConsistent != nil || s.replaced != nil
-	return (isNew || s.Faults.HungArchive) && s.upstream == up.host.Name() &&
-		(!up.hasWALFrom(s.walEnd()) || s.needsRemovedWAL(up, postgres.Task{Timeline: s.tl, End: s.walEnd()}))
+	return (isNew || s.Faults.HungArchive) && s.upstream == up.host.Name() && s.NeedsWALRemovedBy(up)
+}
+
+// NeedsWALRemovedBy reports whether up lacks the WAL or the history file that the server needs next.
+func (s *Server) NeedsWALRemovedBy(up *Server) bool {
+	return s.needsRemovedWAL(up, postgres.Task{Timeline: s.tl, End: s.walEnd()})
 }
 
 // String describes the full state, for debugging.
