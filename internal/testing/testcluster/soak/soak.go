@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,7 +74,18 @@ func (k Soak) Run(ctx context.Context) (failures int, err error) {
 		errAging = k.playClusters(ctx, aging, k.growOld)
 	}
 	clusters.Wait()
+	if k.Aging && errAging == nil && len(k.Rounds) > 0 {
+		errAging = checkAnyPlayed(aging.rounds)
+	}
 	return aging.printSummary() + calm.printSummary(), errors.Join(errAging, errCalm)
+}
+
+// checkAnyPlayed keeps a soak from passing if it has skipped each round that it was asked for.
+func checkAnyPlayed(rounds []Round) error {
+	if slices.ContainsFunc(rounds, func(r Round) bool { return r.Operation != creation.name && r.Skipped == "" }) {
+		return nil
+	}
+	return errors.New("all rounds were skipped (hint: choose SURROUNDINGS that have what they need)")
 }
 
 // life plays rounds on a cluster until one fails, or the soak is over.

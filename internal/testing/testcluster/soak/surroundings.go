@@ -94,7 +94,7 @@ func (k Soak) newCluster(random *rand.Rand) (*cluster, error) {
 	}
 	names := k.Surroundings
 	if len(names) == 0 {
-		names = drawSurroundings(random)
+		names = k.drawSurroundings(random)
 	}
 	for _, name := range names {
 		found := named(surroundings(), name)
@@ -111,10 +111,13 @@ func (k Soak) newCluster(random *rand.Rand) (*cluster, error) {
 	return c, nil
 }
 
-// drawSurroundings takes about one in three.
-func drawSurroundings(random *rand.Rand) (names []string) {
+// drawSurroundings takes about one in three. Rounds that were asked for by name get the embedded
+// etcd, because several would be skipped without it.
+func (k Soak) drawSurroundings(random *rand.Rand) (names []string) {
 	all, chosen := surroundings(), map[string]bool{storeChoice: true, withShims: true}
-	names = []string{drawStore(random)}
+	if names = []string{drawStore(random)}; len(k.Rounds) > 0 {
+		names = []string{embeddedEtcd}
+	}
 	for _, i := range random.Perm(len(all)) {
 		s, odds := all[i], 3
 		if s.choice != "" {
