@@ -141,7 +141,7 @@ func (s *Server) Unserved(up *Server) bool {
 	return (isNew || s.Faults.HungArchive) && s.upstream == up.host.Name() && s.NeedsWALRemovedBy(up)
 }
 
-// NeedsWALRemovedBy reports whether up lacks the WAL or the history file that the server needs next.
+// NeedsWALRemovedBy reports whether up lacks the WAL or history file that the server needs next.
 func (s *Server) NeedsWALRemovedBy(up *Server) bool {
 	return s.needsRemovedWAL(up, postgres.Task{Timeline: s.tl, End: s.walEnd()})
 }

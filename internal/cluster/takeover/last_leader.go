@@ -9,9 +9,9 @@ import (
 // LastLeader returns the current or most recent leader, or "" if it is unknown.
 //
 // No key names all leaders. The history lacks the first one and those of a standby cluster, the
-// events lack those of maintenance mode, and only the history has those that Patroni has run. A line
-// of the history has the timeline that ended. That may be older than the timeline of an earlier
-// leader, so an event is trusted over it only if no later timeline has been reserved.
+// events lack those of maintenance mode, and only the history has those that Patroni has run. A
+// line of the history has the timeline that ended. That may be older than the timeline of an
+// earlier leader, so an event is trusted over it only if no later timeline has been reserved.
 func LastLeader(c dcs.Cluster) string {
 	if c.Leader != nil && c.Leader.Name != "" {
 		return c.Leader.Name

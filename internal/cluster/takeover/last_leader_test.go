@@ -13,14 +13,17 @@ func TestLastLeader(t *testing.T) {
 	lineOfA, lineOfB := dcs.History{{Timeline: 3, Leader: "a"}}, dcs.History{{Timeline: 2, Leader: "b"}}
 	statusOfA, statusOfB := dcs.Status{Leader: "a", Timeline: 4}, dcs.Status{Leader: "b", Timeline: 5}
 	four, five := dcs.Reserved{Timeline: 4}, dcs.Reserved{Timeline: 5}
+	afterReservation := func(history dcs.History, status dcs.Status) dcs.Cluster {
+		return dcs.Cluster{Events: eventOfA, History: history, Status: status, Reserved: five}
+	}
 	for _, c := range []struct {
 		name, want string
 		keys       dcs.Cluster
 	}{
-		{"b has written both keys", "b", dcs.Cluster{Events: eventOfA, History: lineOfB, Status: statusOfB, Reserved: five}},
-		{"b has written /history", "b", dcs.Cluster{Events: eventOfA, History: lineOfB, Status: statusOfA, Reserved: five}},
-		{"b has written /status", "b", dcs.Cluster{Events: eventOfA, History: lineOfA, Status: statusOfB, Reserved: five}},
-		{"b was not promoted", "a", dcs.Cluster{Events: eventOfA, History: lineOfA, Status: statusOfA, Reserved: five}},
+		{"b has written both keys", "b", afterReservation(lineOfB, statusOfB)},
+		{"b has written /history", "b", afterReservation(lineOfB, statusOfA)},
+		{"b has written /status", "b", afterReservation(lineOfA, statusOfB)},
+		{"b was not promoted", "a", afterReservation(lineOfA, statusOfA)},
 		{"a leads a standby cluster", "a", dcs.Cluster{Events: eventOfA, History: lineOfB, Reserved: four}},
 		{"a has no history", "a", dcs.Cluster{Events: eventOfA, Reserved: five}},
 		{"Patroni has led since", "p", dcs.Cluster{

@@ -32,8 +32,8 @@ func allCells() []cell {
 // Selection chooses cells. Its zero value chooses all.
 type Selection struct {
 	Pattern *regexp.Regexp // matches a part of the name; nil matches all
-	// Share and Shares choose part Share of Shares equal parts, counted from 1. A cell's part depends
-	// only on its name, so a new cell moves no other.
+	// Share and Shares choose part Share of Shares equal parts, counted from 1. A cell's part
+	// depends only on its name, so a new cell moves no other.
 	Share, Shares int
 	Sample        int // if positive, that many of the chosen cells are drawn
 }

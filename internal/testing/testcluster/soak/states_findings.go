@@ -24,7 +24,7 @@ func findingStates() []state {
 	return []state{
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
-		// A switchover to this member only warns. It then gives the key up, and another member leads.
+		// A switchover to this member only warns. It gives the key up, and another one leads.
 		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
 			expectation: expectation{
 				lacksStandby: []string{lostPrimary}, mayRefuse: true,
