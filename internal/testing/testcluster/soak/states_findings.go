@@ -24,12 +24,8 @@ func findingStates() []state {
 	return []state{
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
-		// A switchover to this member only warns. It gives the key up, and another one leads.
 		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
-			expectation: expectation{
-				lacksStandby: []string{lostPrimary}, mayRefuse: true,
-				delays: map[string]time.Duration{switchover: 15 * time.Second},
-			}},
+			expectation: expectation{lacksStandby: []string{lostPrimary}, mayRefuse: true}},
 		{name: "restart-pending", hold: raiseConnections},
 		{name: "connections-full", hold: fillConnections},
 		{name: "paused-member", place: onStandby, hold: pauseMember,
