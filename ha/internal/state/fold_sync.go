@@ -209,6 +209,7 @@ func foldStandbyProgress(v *View) {
 		}
 		all[name] = v.Standbys[name].afterObservation(at, furthest, sql)
 	}
+	former := v.Standbys
 	v.Standbys = all
 	for _, s := range senders {
 		p, isMember := all[s.Application]
@@ -223,6 +224,20 @@ func foldStandbyProgress(v *View) {
 			p.Stalled = at
 		}
 		all[s.Application] = p
+	}
+	keepProgressOfLostMembers(v, former, senders)
+}
+
+// keepProgressOfLostMembers follows a sender after its member's key has expired. PostgreSQL shows
+// it as streaming until wal_sender_timeout, and it must not count as a working standby meanwhile.
+func keepProgressOfLostMembers(v *View, former map[string]StandbyProgress, senders []postgres.Sender) {
+	for _, s := range senders {
+		p, wasMember := former[s.Application]
+		if _, isMember := v.Standbys[s.Application]; wasMember && !isMember && IsSynchronousSender(s) {
+			p = p.afterObservation(v.Local.Sent, s, v.Local.Obs.SQL)
+			p.Stalled, p.Internal = time.Time{}, ReplayProgress{} // only a member can be chosen
+			v.Standbys[s.Application] = p
+		}
 	}
 }
 
