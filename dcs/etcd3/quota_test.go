@@ -53,6 +53,18 @@ func TestNoSpace(t *testing.T) {
 //
 //evidence:dcs-full
 func TestNoSpaceMayHideSuccess(t *testing.T) {
+	const servers = 10 // that takes a race inside etcd, which one server may miss
+	for range servers {
+		if countHiddenWrites(t) > 0 {
+			return
+		}
+	}
+	t.Errorf("none of %d servers applied a write that it said it had refused", servers)
+}
+
+// countHiddenWrites fills a new server, and counts the refused writes that it has applied.
+func countHiddenWrites(t *testing.T) int {
+	t.Helper()
 	smallQuota := []string{"--quota-backend-bytes", "2097152", "--backend-batch-limit", "1"}
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: smallQuota})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -83,9 +95,7 @@ func TestNoSpaceMayHideSuccess(t *testing.T) {
 		wantError(t, r.err, dcs.ErrUnknown, "")
 	}
 	t.Logf("%d of %d refused writes were applied", hidden, len(last))
-	if hidden == 0 {
-		t.Error("no write was applied and said to be refused")
-	}
+	return hidden
 }
 
 // TestRebindWithoutRoom: the quota runs out after a session with a new ttl is granted and before
