@@ -85,7 +85,8 @@ type View struct {
 	// are evaluated.
 	Due time.Time
 
-	// Standbys is the progress of the standbys of a synchronous primary, by member.
+	// Standbys is the progress of the standbys of a synchronous primary, by member. A member
+	// whose key has expired stays in it while commits may wait for its sender.
 	Standbys map[string]StandbyProgress `json:",omitempty"`
 	// CommitsBlocked is since when our primary has lacked the standbys that its commits need.
 	CommitsBlocked time.Time `json:",omitzero"`

@@ -115,7 +115,8 @@ func (k Soak) newCluster(random *rand.Rand) (*cluster, error) {
 // etcd, because several would be skipped without it.
 func (k Soak) drawSurroundings(random *rand.Rand) (names []string) {
 	all, chosen := surroundings(), map[string]bool{storeChoice: true, withShims: true}
-	if names = []string{drawStore(random)}; len(k.Rounds) > 0 {
+	names = []string{drawStore(random)}
+	if len(k.Rounds) > 0 {
 		names = []string{embeddedEtcd}
 	}
 	for _, i := range random.Perm(len(all)) {
