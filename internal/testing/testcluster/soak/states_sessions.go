@@ -71,12 +71,12 @@ func catalogStates() (all []state) {
 			name: "locked-" + catalog, hold: transactionWith("lock table " + catalog), expectation: blocksClients,
 		})
 	}
-	// A rewrite ends by itself, or is terminated after 10 s if its commit keeps a standby away.
-	const delay = rewriteTime + 10*time.Second
-	for _, catalog := range []string{"pg_class", "pg_proc"} {
+	// A REINDEX ends by itself, or is terminated after 10 s if its commit keeps a standby away.
+	const delay = reindexTime + 10*time.Second
+	for _, catalog := range []string{"pg_authid", "pg_class"} {
 		all = append(all, state{
-			name: "rewriting-" + catalog, isBrief: true,
-			hold: func(c *cluster, m *member) held { return c.rewriteCatalog(m, catalog) },
+			name: "reindexing-" + catalog, isBrief: true,
+			hold: func(c *cluster, m *member) held { return c.reindexCatalog(m, catalog) },
 			expectation: expectation{mayRefuse: true, delays: map[string]time.Duration{
 				lostStandby: delay, agentRestart: delay, switchover: delay,
 			}},
@@ -85,31 +85,45 @@ func catalogStates() (all []state) {
 	return all
 }
 
-const rewriteTime = 3 * time.Second
+const reindexTime = 3 * time.Second
 
-// rewriteCatalog has its lock when the event comes, and commits a moment later. The last command
-// gives that commit the process title of a rewrite.
-func (c *cluster) rewriteCatalog(m *member, catalog string) held {
-	s, stop := &session{m: m}, func() {}
-	rewrite := fmt.Sprintf("cluster %[1]s using %[1]s_oid_index", catalog)
-	commit := func(ctx context.Context) {
-		_, err := s.conn.Exec(ctx, fmt.Sprintf("do 'begin perform pg_sleep(%.0f); end'; cluster %s",
-			rewriteTime.Seconds(), catalog))
-		c.logf("the rewrite of %s has ended: %v", catalog, err)
+// reindexCatalog has its lock when the event comes, and commits a moment later. Only the implicit
+// transaction of a single query gives that commit the process title of a REINDEX. The notice proves
+// the lock, because no other session could log in to look.
+func (c *cluster) reindexCatalog(m *member, catalog string) held {
+	query := fmt.Sprintf("lock table %[1]s; do $$begin raise notice 'locked'; perform pg_sleep(%.0[2]f); end$$; "+
+		"reindex table %[1]s", catalog, reindexTime.Seconds())
+	isLocked, stop := make(chan struct{}, 1), func() {}
+	reindex := func(ctx context.Context, conn *pgx.Conn) {
+		_, err := conn.Exec(ctx, query)
+		c.logf("the REINDEX of %s has ended: %v", catalog, errors.Join(err, conn.Close(ctx)))
 	}
-	life, end := context.WithCancel(context.Background())
-	c.CleanUp = append(c.CleanUp, end)
-	return held{
-		enter: func(ctx context.Context) error { return s.begin(ctx, rewrite) },
-		holds: func(ctx context.Context) error {
-			err := s.isOpen(ctx)
-			if err == nil {
-				stop = inBackground(life, commit)
-			}
+	enter := func(ctx context.Context) error {
+		config, err := c.ConnConfig(m.Node, "postgres")
+		if err != nil {
 			return err
-		},
-		leave: func(ctx context.Context) error { stop(); return s.end(ctx) },
+		}
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+			if n.Message == "locked" {
+				isLocked <- struct{}{}
+			}
+		}
+		conn, err := pgx.ConnectConfig(ctx, config)
+		if err == nil {
+			stop = inBackground(context.WithoutCancel(ctx), func(ctx context.Context) { reindex(ctx, conn) })
+			c.CleanUp = append(c.CleanUp, stop)
+		}
+		return err
 	}
+	holds := func(ctx context.Context) error {
+		select {
+		case <-isLocked:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("%s is not locked: %w", catalog, ctx.Err())
+		}
+	}
+	return held{enter: enter, holds: holds, leave: func(context.Context) error { stop(); return nil }}
 }
 
 // fillConnections lets an ordinary role take all connections that are not reserved.
