@@ -113,9 +113,8 @@ func (x Matrix) playOnOneCluster(
 // withStore joins the surroundings of a cell and those that are wanted for all. They get one store:
 // the cell's own, or the wanted one, or a drawn one.
 func withStore(own, wanted []string, random *rand.Rand) []string {
-	stores := slices.DeleteFunc(surroundings(), func(s surrounding) bool { return s.choice != storeChoice })
-	isStore := func(name string) bool { return named(stores, name) != nil }
-	names := slices.Concat(own, wanted, []string{pick(random, stores).name})
+	isStore := func(name string) bool { return named(storeSurroundings(), name) != nil }
+	names := slices.Concat(own, wanted, []string{drawStore(random)})
 	store := names[slices.IndexFunc(names, isStore)]
 	return append(slices.DeleteFunc(names, isStore), store)
 }
