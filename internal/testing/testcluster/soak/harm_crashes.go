@@ -43,10 +43,12 @@ var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, c
 }}
 
 // cutRecord begins in a new segment, so the size decides whether the record crosses its end.
-// The applications have to wait meanwhile.
+// The applications have to wait meanwhile. A small record comes first, because the manual allows a
+// restart of the standby if the large one is the first of its segment.
 func (s *scene) cutRecord(ctx context.Context, size int) error {
 	record := splitRecord(size)(s.cluster, s.primary)
-	if err := s.excusing(executing(s.primary, "select pg_switch_wal()"), record.enter, record.holds)(ctx); err != nil {
+	begin := executing(s.primary, "select pg_switch_wal()", "select pg_logical_emit_message(true, 'first', '')")
+	if err := s.excusing(begin, record.enter, record.holds)(ctx); err != nil {
 		return err
 	}
 	close(s.isUnderWay)

@@ -64,6 +64,16 @@ type expectation struct {
 	isHidden bool
 	// delays are added to the limits of the events.
 	delays map[string]time.Duration
+	// strictLosesTTL lists the events after which, in strict mode, a candidate that cannot be
+	// promoted may keep the leader key for a ttl.
+	strictLosesTTL []string
+}
+
+func (x expectation) delayOf(event string, isStrict bool, ttl time.Duration) time.Duration {
+	if isStrict && slices.Contains(x.strictLosesTTL, event) {
+		return x.delays[event] + ttl
+	}
+	return x.delays[event]
 }
 
 // wait is what commits may wait for after an event.
@@ -138,7 +148,7 @@ func (c *cluster) meet(ctx context.Context, s state, e event) error {
 	}
 	c.round.isDisturbed = c.round.isDisturbed || e.losesPrimary || expected == waitForRepair
 	c.AllowDiagnosis(finding.CrashLoop) // the cells of one cluster follow each other within minutes
-	c.limitOutage(e.limit(c.ttl) + s.delays[e.name])
+	c.limitOutage(e.limit(c.ttl) + s.delayOf(e.name, c.Synchronous, c.ttl))
 	began, isExcused := c.Ledger.Since(), false
 	c.logf("EVENT %s, while %s is in the state %s", e.name, m.Name, s.name)
 	err = e.build(c, m, s, h).During(ctx, m.Node, func(ctx context.Context, _ *testcluster.Node) (err error) {

@@ -24,8 +24,9 @@ func findingStates() []state {
 	return []state{
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
-		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
-			expectation: expectation{lacksStandby: []string{lostPrimary}, mayRefuse: true}},
+		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads, expectation: expectation{
+			lacksStandby: []string{lostPrimary}, strictLosesTTL: []string{switchover}, mayRefuse: true,
+		}},
 		{name: "restart-pending", hold: raiseConnections},
 		{name: "connections-full", hold: fillConnections},
 		{name: "paused-member", place: onStandby, hold: pauseMember,

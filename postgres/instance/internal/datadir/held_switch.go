@@ -75,7 +75,7 @@ func (d *Dir) DroppedRecord() (at, until postgres.LSN, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		old, err = os.Open(path + ".partial") // the promotion renames it for the archive
 	}
-	if errors.Is(err, fs.ErrNotExist) { // the timeline has ended with a segment
+	if errors.Is(err, fs.ErrNotExist) { // the promotion removes a segment that begins at the switch
 		return 0, 0, nil
 	} else if err != nil {
 		return 0, 0, err
