@@ -154,6 +154,10 @@ var (
 		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
 )
 
+// A wait outlasts the end that it has announced.
+var exemptRegisteredRival = newExemption("wait-rival-has-registered", "safety 3.2",
+	"a member that goes first has written its key meanwhile; until the end that is announced then")
+
 // An agent exits late.
 var exemptShortenedFreeze = newExemption("exit-after-shortened-freeze", "C12",
 	"the simulator has ended a freeze early, but holds the agent's calls back until the planned end")

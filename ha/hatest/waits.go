@@ -12,6 +12,7 @@ const waitSlack = 5 * time.Second
 type ruleWait struct {
 	deadline, lastDecidedAt time.Time
 	vacancy                 time.Time // a new one begins new waits
+	memberKeys              int       // how many the node had read
 }
 
 // checkWait checks that a node's waits end (safety 15). Once the faults and their effects are over,
@@ -30,16 +31,19 @@ func (w *World) checkWait(a *agent) {
 		return
 	}
 	first, ok := a.waits[d.Reason.Rule]
-	vacancy := a.machine.View().Vacancy.Since
+	vacancy, memberKeys := a.machine.View().Vacancy.Since, len(a.machine.View().Store.Cluster.Members)
+	yields := d.Reason.Rule == "vacant.priority" || d.Reason.Rule == "vacant.behind"
 	switch {
 	case !ok || !first.vacancy.Equal(vacancy),
 		now.After(first.lastDecidedAt.Add(waitSlack)) || w.clock.Now.Before(w.healedAt.Add(waitSlack)):
+		first.deadline = d.Until
+	case yields && memberKeys > first.memberKeys && d.Until.After(first.deadline) && w.exempt(exemptRegisteredRival):
 		first.deadline = d.Until
 	case now.After(first.deadline.Add(waitSlack)):
 		w.violate("%s waits longer than it has said, by %.1f s: %s: %s",
 			a.n.name, now.Sub(first.deadline).Seconds(), d.Reason.Rule, d.Reason.Text)
 	}
-	first.lastDecidedAt, first.vacancy = now, vacancy
+	first.lastDecidedAt, first.vacancy, first.memberKeys = now, vacancy, memberKeys
 	a.waits[d.Reason.Rule] = first
 }
 
