@@ -13,6 +13,8 @@ import (
 // ErrPromoted is wrapped by the error of [CheckResume] for a server that was promoted by hand.
 var ErrPromoted = errors.New("is a primary in a standby cluster: its new rows would be rewound")
 
+var errUnnamedLeader = errors.New("a member that the DCS does not name may have been promoted")
+
 // CheckResume returns why ending maintenance mode now could give the cluster two primaries, or undo
 // a promotion by hand in a standby cluster (safety 9.4). Otherwise it returns the last leader,
 // whose agent has to guard its server again. Send the change to that agent alone: it may end at any
@@ -30,6 +32,9 @@ func CheckResume(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, erro
 		return dcs.Member{}, fmt.Errorf("%s %w", promoted, ErrPromoted)
 	case last == "" && isStandbyCluster && len(c.Members) > 0:
 		return checkStandbys(c.Members, answers)
+	case !isStandbyCluster && takeover.HasUnnamedLeader(c):
+		return dcs.Member{}, fmt.Errorf("%w to timeline %d after %s was the leader: %s",
+			errUnnamedLeader, c.Reserved.Timeline, c.Status.Leader, risk)
 	case last == "":
 		return dcs.Member{}, errors.New("there is no leader, and the last leader has not confirmed the pause: " + risk)
 	case at < 0:
@@ -45,6 +50,10 @@ func ResumeHint(err error) string {
 	if errors.Is(err, ErrPromoted) {
 		return "to keep the rows, run tanistctl edit-config -s standby_cluster=null first, and check that this " +
 			"member becomes the leader; to discard them, use --force"
+	}
+	if errors.Is(err, errUnnamedLeader) {
+		return "start the agents that are down; if no member then becomes the leader, make sure that no server " +
+			"runs as a primary, and use --force"
 	}
 	return "a running agent confirms the pause within loop_wait; if the agent is permanently gone, make sure that " +
 		"its server is down and use --force"

@@ -25,12 +25,25 @@ func LastLeader(c dcs.Cluster) string {
 		event = c.Events[n-1]
 	}
 	switch status, reserved := c.Status, c.Reserved.Timeline; {
-	case status.Leader != "" && status.Timeline == reserved && reserved > max(line.Timeline, event.Timeline):
+	case status.Leader != "" && (status.Timeline == reserved && reserved > line.Timeline || isReservationUnused(c)):
 		return status.Leader
 	case event.Timeline > line.Timeline && (line.Leader == "" || event.Timeline >= reserved):
 		return event.Leader
 	}
 	return line.Leader
+}
+
+// HasUnnamedLeader reports whether a member may have been promoted without leaving its name in a
+// key. It reserves its timeline when it takes the leader key, but writes /status only as a primary.
+func HasUnnamedLeader(c dcs.Cluster) bool {
+	hasEvent := len(c.Events) > 0 && c.Events[len(c.Events)-1].Timeline >= c.Reserved.Timeline
+	return c.Leader == nil && c.Status.Leader != "" && c.Status.Timeline < c.Reserved.Timeline &&
+		!hasEvent && !isReservationUnused(c)
+}
+
+// isReservationUnused reports whether the last holder of the leader key has released it unpromoted.
+func isReservationUnused(c dcs.Cluster) bool {
+	return c.Status.UnusedReservation != 0 && c.Status.UnusedReservation == c.Reserved.Version
 }
 
 // PromotedByHand names a member of a standby cluster whose server was promoted in maintenance

@@ -24,6 +24,13 @@ func TestLastLeader(t *testing.T) {
 		{"b has written /history", "b", afterReservation(lineOfB, statusOfA)},
 		{"b has written /status", "b", afterReservation(lineOfA, statusOfB)},
 		{"b was not promoted", "a", afterReservation(lineOfA, statusOfA)},
+		{"b was promoted by hand to the same timeline as a", "b", dcs.Cluster{
+			Events: eventOfA, History: lineOfA, Status: dcs.Status{Leader: "b", Timeline: 4}, Reserved: four,
+		}},
+		{"the successor of a has given the key back", "a", dcs.Cluster{
+			History: lineOfB, Status: dcs.Status{Leader: "a", Timeline: 4, UnusedReservation: 7},
+			Reserved: dcs.Reserved{Timeline: 5, Version: 7},
+		}},
 		{"a leads a standby cluster", "a", dcs.Cluster{Events: eventOfA, History: lineOfB, Reserved: four}},
 		{"a has no history", "a", dcs.Cluster{Events: eventOfA, Reserved: five}},
 		{"Patroni has led since", "p", dcs.Cluster{
