@@ -69,8 +69,9 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 	if p.Steady.IsZero() || a.Position != p.Answer.Position || hasGap {
 		p.Steady = now
 	}
+	// It may have been away while we did not poll it, and that must not use up the waits for it.
 	if !p.Answer.Reachable || p.Answer.StartID != a.StartID || hasGap {
-		p.Internal.Answering = now
+		p.Internal.Answering, p.Undecided = now, time.Time{}
 	}
 	if a.Reachable {
 		p.Internal.Reached = e.Sent
