@@ -222,10 +222,16 @@ func (w *World) isAboutToStart(n *node, a *agent) bool {
 // whyStartIsNotAwaited returns the exemption under which a may lead before the stopped server of n
 // has started. No election waits for a clone, and an agent needs a moment to see that it has ended.
 func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
-	if p := a.polls[n.memberName]; p.answer.NoData && p.at.Sub(n.cloneEndedAt) <= time.Second {
+	p := a.polls[n.memberName]
+	if p.answer.NoData && p.at.Sub(n.cloneEndedAt) <= time.Second {
 		return exemptJustCloned
 	}
 	c, err := w.cluster()
+	// A leader that has stepped down is awaited only if /status shows that the candidate is behind.
+	if err == nil && p.answer.GaveUp != "" && c.Status.Leader == n.memberName && w.storeLostAt.After(n.election.at) &&
+		uint64(a.n.server.Position().LSN) >= c.Status.Optime {
+		return exemptUnpublished
+	}
 	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil
 	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {
 		return exemptReplacedData
