@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // precedenceRules let a designated successor go first.
@@ -180,9 +181,24 @@ func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 		return pass("this node is not behind a leader whose agent was stopped")
 	case v.Store.Cluster.Member(last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " has not come back")
+	case isBackWithoutPublishedWAL(v, last):
+		return pass(last + " is back, and the missing WAL was that of the leader before it")
 	}
 	why := fmt.Sprintf("%s has shut down with %d bytes of WAL that this node has not received: waiting for it to "+
 		"come back",
 		last, lagBehindLastLeader(v))
 	return waitAndObserve(now, v, time.Second, why).until(end).yieldingTo(last)
+}
+
+// isBackWithoutPublishedWAL reports whether the last leader runs again with no more WAL than we
+// have, and has led too briefly to replace its predecessor's position in /status. It may let us go
+// first, so we must not wait for it (safety 15.1).
+func isBackWithoutPublishedWAL(v *state.View, last string) bool {
+	m, author := v.Store.Cluster.Member(last), v.Store.Cluster.Status.Leader
+	if m == nil || m.Data.State != dcs.StateRunning || m.Data.XLogLocation == 0 || author == "" || author == last {
+		return false
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	theirs := postgres.Position{Timeline: postgres.Timeline(m.Data.Timeline), LSN: postgres.LSN(m.Data.XLogLocation)}
+	return comparePositions(theirs, self) <= 0
 }
