@@ -215,7 +215,11 @@ func (a *archive) addHistories(ctx context.Context, all timelines) (err error) {
 			}
 		}
 		for n, sw := range t.history {
-			known[sw.Parent] = t.history[:n]
+			// After a restore to before an earlier switch, ParseHistory has lowered that switch to
+			// this one, so only the parent's own file has it.
+			if n == 0 || t.history[n-1].LSN < sw.LSN {
+				known[sw.Parent] = t.history[:n]
+			}
 		}
 		all[number] = t
 	}

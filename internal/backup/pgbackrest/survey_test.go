@@ -47,6 +47,12 @@ func TestSurveyOfAnInterruptedArchive(t *testing.T) {
 		"one whose segment has arrived": {
 			then: func(f *fakeRepository) { partial(f); f.archive(2, 6, 6) }, end: "b3 2 0/7000000",
 		},
+		"a later restore to before a failover": {
+			then: func(f *fakeRepository) {
+				f.promote(2, "1 0/6000100").archive(2, 6, 7).promote(3, "1 0/6000100\n2 0/4000100").archive(3, 4, 4)
+			},
+			named: 2, end: "b3 2 0/8000000",
+		},
 		"a timeline that the cluster has left": {
 			then: func(f *fakeRepository) { f.promote(2, "1 0/6000000").archive(2, 6, 6) }, named: 1,
 			end: "b3 1 0/6000000", leftOut: "timeline 2 continues timeline 1",
