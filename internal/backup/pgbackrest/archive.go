@@ -25,6 +25,9 @@ var (
 		`^([0-9A-F]{24}(?:\.partial)?)-[0-9a-f]{40}(?:\.(?:gz|lz4|zst|xz|bz2))?(\.pgbackrest\.tmp)?$`)
 )
 
+// repoOption does not match options such as --repo1-path.
+var repoOption = regexp.MustCompile(`--repo\b`)
+
 const (
 	folderNameLength = 16
 	partialSuffix    = ".partial"
@@ -59,6 +62,15 @@ type historyFile struct {
 // listing has the entries of a directory, by name.
 type listing map[string]struct{ Time int64 }
 
+// runAt runs a command on a path. If the operator's command names a repository, info has listed
+// only that one, and pgBackRest would refuse to be told again.
+func (s Stanza) runAt(ctx context.Context, p place, args ...string) ([]byte, error) {
+	if !slices.ContainsFunc(s.Command, repoOption.MatchString) {
+		args = append(args, fmt.Sprint("--repo=", p.repo))
+	}
+	return s.Run(ctx, append(args, p.path)...)
+}
+
 func (s Stanza) list(ctx context.Context, all []place) ([]listing, error) {
 	found := make([]listing, len(all))
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -68,7 +80,7 @@ func (s Stanza) list(ctx context.Context, all []place) ([]listing, error) {
 	for i, p := range all {
 		running <- struct{}{}
 		calls.Go(func() {
-			out, err := s.Run(ctx, "repo-ls", fmt.Sprint("--repo=", p.repo), "--output=json", p.path)
+			out, err := s.runAt(ctx, p, "repo-ls", "--output=json")
 			if err == nil {
 				err = json.NewDecoder(bytes.NewReader(jsonOf(out, "{"))).Decode(&found[i])
 			}
@@ -191,7 +203,7 @@ func (a *archive) history(ctx context.Context, t postgres.Timeline) (postgres.Hi
 	if !ok {
 		return nil, nil
 	}
-	text, err := a.stanza.Run(ctx, "repo-get", fmt.Sprint("--repo=", file.repo), file.path)
+	text, err := a.stanza.runAt(ctx, file.place, "repo-get")
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", postgres.HistoryFileName(t), err)
 	}

@@ -13,6 +13,7 @@ import (
 type fakeRepository struct {
 	t       *testing.T
 	dir     string
+	options []string // of the operator's command
 	backups []string
 	lists   map[string]listing // by the path below the archive's directory
 	clock   int64
@@ -77,9 +78,13 @@ func (f *fakeRepository) stanza() Stanza {
 		raw, _ := json.Marshal(entries)
 		f.write("list"+folder, string(raw))
 	}
-	const script = `cd "$0"; echo >>calls; for last; do :; done; name=${last#archive/demo/15-2}
+	const script = `cd "${0%/*}"; echo >>calls; for last; do :; done; name=${last#archive/demo/15-2}
+		case "$*" in *--repo[=\ ]*--repo=*) echo "option 'repo' cannot be set multiple times" >&2; exit 31;; esac
+		case "$*" in *--repo[=\ ]*|*info*) ;; *) echo "no repository is named" >&2; exit 1;; esac
+		for word; do case $word in info|repo-*) set -- "$word";; esac; done
 		case $1 in info) cat info;; repo-ls) cat "list${name#/}";; repo-get) cat "./$name";; esac`
-	return Stanza{Command: []string{"sh", "-c", script, f.dir}}
+	f.write("script", script)
+	return Stanza{Command: append([]string{"sh", f.dir + "/script"}, f.options...)}
 }
 
 func (f *fakeRepository) calls() int {
