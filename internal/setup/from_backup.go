@@ -135,7 +135,7 @@ func (r *rebuilder) target() restore.Target {
 
 // findBackup sets r.found.
 func (r *rebuilder) findBackup(ctx context.Context, cfg *config.Config) error {
-	q := pgbackrest.Query{Target: r.target(), Backup: r.Target.Backup, Timeline: r.Target.Timeline}
+	q := pgbackrest.Query{Target: r.target(), Backup: r.Target.Backup, Timeline: r.Target.Timeline, IsCopy: r.Copy}
 	found, err := r.stanza(cfg).Survey(ctx, q)
 	if err != nil {
 		return fmt.Errorf("read the backup repository: %w", err)

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 )
 
 // fakeRepository answers as pgBackRest does. The tests of package e2e use the real one.
@@ -44,6 +45,12 @@ func (f *fakeRepository) archive(timeline, first, last int) *fakeRepository {
 	for n := first; n <= last; n++ {
 		f.add(segment(timeline, n) + checksum + ".gz")
 	}
+	return f
+}
+
+// now makes the following files arrive a moment ago, instead of in 1970.
+func (f *fakeRepository) now() *fakeRepository {
+	f.clock = time.Now().Unix() - 30
 	return f
 }
 

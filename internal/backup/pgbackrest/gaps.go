@@ -3,6 +3,7 @@ package pgbackrest
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -67,4 +68,30 @@ func (a *archive) gaps(ctx context.Context, r route, from, to postgres.LSN) (all
 		}
 	}
 	return all, nil
+}
+
+const (
+	// interruptedTail is the most segments that a parallel archive-push is taken to complete while
+	// it is writing an earlier one.
+	interruptedTail = 16
+	// longestUpload allows for one retry after pgBackRest's io-timeout of a minute.
+	longestUpload = 2 * time.Minute
+)
+
+// isInTail reports whether a parallel archive-push can have overtaken the gap.
+func (r route) isInTail(g gap) bool {
+	return r.end(int(r.size))-g.from <= (interruptedTail+1)*r.size
+}
+
+// isInterrupted reports whether a temporary file shows that archive-push has begun the gap's first
+// segment. Only a file system shows such a file.
+func (a *archive) isInterrupted(r route, g gap) bool {
+	return r.isInTail(g) && a.unfinished[r.nameAt(g.from)]
+}
+
+// mayBeUploading reports whether the gap was overtaken a moment ago, on the timeline that a running
+// cluster is writing. In an object store, nothing else tells an upload from a dropped segment.
+func (a *archive) mayBeUploading(r route, g gap) bool {
+	return r.isInTail(g) && timelineOf(r.nameAt(g.from)) == r.number &&
+		time.Since(a.files[r.nameAt(g.to)]).Abs() < longestUpload
 }

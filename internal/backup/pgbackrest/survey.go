@@ -18,6 +18,8 @@ type Query struct {
 	Target   restore.Target
 	Backup   string
 	Timeline postgres.Timeline
+	// IsCopy means that the source may be running, and that its latest commits are not needed.
+	IsCopy bool
 }
 
 // Activity changes for as long as a cluster archives.
@@ -80,7 +82,7 @@ func (s Stanza) Survey(ctx context.Context, q Query) (Survey, error) {
 		found.Backup, err = t.firstUsable(backups)
 	}
 	if err == nil {
-		err = found.findEnd(ctx, a, routeTo(t, found.Backup))
+		err = found.findEnd(ctx, a, routeTo(t, found.Backup), q.IsCopy)
 	}
 	found.noteSuccessor(all, t)
 	return found, err
@@ -92,12 +94,8 @@ func upToTarget(all []Backup, t restore.Target) []Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.endsAfter(t) })
 }
 
-// interruptedTail is the most segments that a parallel archive-push is taken to complete while it
-// is writing an earlier one.
-const interruptedTail = 16
-
 // findEnd sets s.End, and says what the archive has beyond it.
-func (s *Survey) findEnd(ctx context.Context, a *archive, r route) error {
+func (s *Survey) findEnd(ctx context.Context, a *archive, r route, isCopy bool) error {
 	end := r.end(int(r.size))
 	s.End = postgres.Position{Timeline: r.number, LSN: end}
 	gaps, err := a.gaps(ctx, r, r.startOf(s.Backup.Archive.Stop)+r.size, end)
@@ -112,9 +110,13 @@ func (s *Survey) findEnd(ctx context.Context, a *archive, r route) error {
 		}
 		text := fmt.Sprintf("%s from the archive, so the replay cannot go beyond %s: the commits in the later WAL, "+
 			"which was archived until %s, are NOT restored", r.describe(gaps[0]), limit, restore.FormatTime(r.written))
-		if a.unfinished[r.nameAt(s.End.LSN)] && end-s.End.LSN <= (interruptedTail+1)*r.size {
+		switch {
+		case isCopy && a.mayBeUploading(r, gaps[0]): // the replay goes on if the segment arrives in time
+			s.LeftOut = append(s.LeftOut, fmt.Sprintf("the source seems to be still archiving %s, so the copy may "+
+				"end at %s, without the commits in the later WAL", r.nameAt(s.End.LSN), limit))
+		case a.isInterrupted(r, gaps[0]):
 			s.LeftOut = append(s.LeftOut, "the archiver was interrupted, and "+text)
-		} else {
+		default:
 			s.Gap, s.Warnings = text, append(s.Warnings, text)
 		}
 	}

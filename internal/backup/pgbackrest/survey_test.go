@@ -69,6 +69,32 @@ func TestSurveyOfAnInterruptedArchive(t *testing.T) {
 	}
 }
 
+// An object store shows no file for a segment that is still being uploaded.
+func TestSurveyOfALiveSource(t *testing.T) {
+	begin := func() *fakeRepository { return newRepository(t).archive(1, 1, 5).backUp(1, 3) }
+	for name, c := range map[string]struct {
+		source        *fakeRepository
+		isCopy, isGap bool
+	}{
+		"a copy during an upload":    {begin().now().archive(1, 7, 8), true, false},
+		"a copy during two":          {begin().now().archive(1, 7, 7).archive(1, 9, 9), true, false},
+		"a rebuild":                  {begin().now().archive(1, 7, 8), false, true},
+		"a hole that has stayed":     {begin().archive(1, 7, 7).now().archive(1, 8, 8), true, true},
+		"a hole far from the end":    {begin().now().archive(1, 7, 40), true, true},
+		"a queue that was dropped":   {begin().now().archive(1, 70, 71), true, true},
+		"a loss in a fresh failover": {begin().now().promote(2, "1 0/7000100").archive(2, 7, 8), true, true},
+	} {
+		s, err := c.source.stanza().Survey(t.Context(), Query{IsCopy: c.isCopy})
+		if err != nil || s.End.LSN != 6<<24 || (s.Gap != "") != c.isGap {
+			t.Errorf("%s: got the end %s, the gap %q, %v", name, s.End.LSN, s.Gap, err)
+		}
+		if !c.isGap {
+			checkTexts(t, name, s.Warnings, "")
+			checkTexts(t, name, s.LeftOut, segment(1, 6))
+		}
+	}
+}
+
 // checkTexts wants one text with that part, or none if the part is empty.
 func checkTexts(t *testing.T, name string, got []string, part string) {
 	t.Helper()

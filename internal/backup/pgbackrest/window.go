@@ -36,7 +36,7 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 	if err != nil {
 		return backup.Window{}, err
 	}
-	r, end, err := a.routeOf(ctx, q, newest)
+	r, err := a.routeOf(ctx, q.Timeline, newest)
 	if err != nil {
 		return backup.Window{}, err
 	}
@@ -44,13 +44,16 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 		return backup.Window{}, i.explain(fmt.Errorf(
 			"no backup can be recovered to timeline %d with the WAL in the archive", q.Timeline))
 	}
-	end = max(end, r.startOf(backups[len(backups)-1].Archive.Stop)+r.size)
+	due, end := r.expected(q.LastArchived, backups[len(backups)-1])
 	first := r.startOf(backups[0].Archive.Start)
 	from := max(first, end-min(end, checkedWAL))
 	gaps, err := a.gaps(ctx, r, from, end)
 	if err != nil {
 		return backup.Window{}, err
 	}
+	gaps = slices.DeleteFunc(gaps, func(g gap) bool {
+		return g.from >= due && (a.isInterrupted(r, g) || a.mayBeUploading(r, g))
+	})
 	w := a.windowOf(r, backups, gaps)
 	if problems := i.Problems(); len(gaps) > 0 && len(problems) > 0 {
 		w.Unchecked = "a repository that may have the missing WAL cannot be read: " + strings.Join(problems, "; ")
@@ -61,21 +64,30 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 	return w, nil
 }
 
-// routeOf also returns how far the archive should reach.
-func (a *archive) routeOf(ctx context.Context, q backup.WindowQuery, b Backup) (r route, end postgres.LSN, _ error) {
-	all, err := a.ends(ctx, q.Timeline)
+func (a *archive) routeOf(ctx context.Context, t postgres.Timeline, b Backup) (r route, _ error) {
+	all, err := a.ends(ctx, t)
 	if err != nil {
-		return r, 0, err
+		return r, err
 	}
-	r = routeTo(all[q.Timeline], b)
-	if r.history, err = a.history(ctx, q.Timeline); len(r.history) > 0 {
+	r = routeTo(all[t], b)
+	r.history, err = a.history(ctx, t)
+	return r, err
+}
+
+// expected returns up to where all WAL must be in the archive by now, and where the check ends. The
+// two differ only if PostgreSQL has not said which segment it has archived last. Later segments
+// arrive in any order with a parallel archive-push, so a hole among them is not a gap yet.
+func (r route) expected(lastArchived string, newest Backup) (due, end postgres.LSN) {
+	due = r.startOf(newest.Archive.Stop) + r.size
+	if len(r.history) > 0 {
 		fork := r.history[len(r.history)-1].LSN
-		end = fork - fork%r.size
+		due = max(due, fork-fork%r.size)
 	}
-	if start := r.startOf(q.LastArchived); r.nameAt(start) == q.LastArchived {
-		end = max(end, start+r.size)
+	if start := r.startOf(lastArchived); r.nameAt(start) == lastArchived {
+		due = max(due, start+r.size)
+		return due, due
 	}
-	return r, max(end, r.end(int(r.size))), err
+	return due, max(due, r.end(int(r.size)))
 }
 
 // windowOf returns the range around the newest backup that has its own WAL. backups has the oldest

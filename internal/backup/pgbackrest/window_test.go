@@ -53,6 +53,34 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+func TestWindowDuringParallelArchiving(t *testing.T) {
+	begin := func() *fakeRepository { return newRepository(t).backUp(1, 2).archive(1, 2, 3) }
+	writing := begin().archive(1, 5, 6)
+	writing.add(segment(1, 4) + checksum + ".gz.pgbackrest.tmp")
+	failedOver := func() *fakeRepository { return begin().now().promote(2, "1 0/5000100").archive(2, 5, 6) }
+	four := segment(1, 4) + " is missing"
+	for name, c := range map[string]struct {
+		got backup.Window
+		gap string
+	}{
+		"after the last archived":     {begin().archive(1, 5, 60).window(1, segment(1, 3)), ""},
+		"reported as archived":        {begin().now().archive(1, 5, 6).window(1, segment(1, 6)), four},
+		"dropped, and then an upload": {begin().now().archive(1, 6, 6).window(1, segment(1, 4)), four},
+		"after a backup":              {begin().now().archive(1, 5, 5).archive(1, 7, 7).window(0, ""), ""},
+		"after a backup's label":      {begin().now().archive(1, 5, 6).window(1, segment(1, 2)+".00000028.backup"), ""},
+		"a temporary file":            {writing.window(0, ""), ""},
+		"an old hole, and an upload":  {begin().archive(1, 5, 5).now().archive(1, 7, 7).window(0, ""), four},
+		"a hole far from the end":     {begin().now().archive(1, 5, 40).window(0, ""), four},
+		"a hole in a backup":          {begin().now().backUp(1, 4).archive(1, 5, 6).window(0, ""), four},
+		"a loss in a failover":        {failedOver().window(2, ""), four},
+		"one with old statistics":     {failedOver().window(2, segment(1, 3)), four},
+	} {
+		if checkTexts(t, name, c.got.Gaps, c.gap); c.got.From.IsZero() || c.got.EndsAt.IsZero() != (c.gap == "") {
+			t.Errorf("%s: got %+v", name, c.got)
+		}
+	}
+}
+
 func TestWindowOfALargeArchiveHasABoundedCost(t *testing.T) {
 	f := newRepository(t).backUp(1, 2).archive(1, 2, 150<<8)
 	if w := f.window(1, ""); f.calls() > 105 || len(w.Gaps) > 0 || !strings.Contains(w.Unchecked, "400 GB") {
