@@ -25,7 +25,7 @@ import (
 // checkFound refuses what the repository's listing shows.
 func (r *rebuilder) checkFound(found pgbackrest.Survey) error {
 	switch t := r.target(); {
-	case t.LSN != 0 && t.LSN >= found.End.LSN:
+	case t.LSN != 0 && t.LSN >= found.End.LSN && !found.IsEndGuessed:
 		return refuse("give an earlier target, or leave out --to", "the target %s cannot be reached: %s", t.LSN,
 			strings.Join(append(slices.Clone(found.Warnings), "the WAL ends at "+found.End.LSN.String()), "; "))
 	case t.IsSet() || r.Confirm != nil:

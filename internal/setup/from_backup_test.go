@@ -30,6 +30,7 @@ func TestRefusalsBeforeTheRestore(t *testing.T) {
 	unread := pgbackrest.Survey{Warnings: []string{"repo1: timeout"}}
 	gap := pgbackrest.Survey{Warnings: []string{"a gap"}, Gap: "a gap"}
 	sound := pgbackrest.Survey{End: postgres.Position{LSN: 500}}
+	guess := pgbackrest.Survey{End: sound.End, IsEndGuessed: true}
 	confirm := func(operate.RestoredCopy, []byte) error { return nil }
 	for name, c := range map[string]struct {
 		found pgbackrest.Survey
@@ -42,6 +43,7 @@ func TestRefusalsBeforeTheRestore(t *testing.T) {
 		"a gap that is to be accepted": {gap, BackupOptions{Confirm: confirm}, ""},
 		"an LSN in the archive":        {sound, BackupOptions{Target: operate.RecoveryTarget{LSN: 499}}, ""},
 		"an LSN after it":              {sound, BackupOptions{Target: operate.RecoveryTarget{LSN: 500}}, "0/1F4"},
+		"an LSN after a guessed end":   {guess, BackupOptions{Target: operate.RecoveryTarget{LSN: 500}}, ""},
 	} {
 		err := (&rebuilder{BackupOptions: c.from}).checkFound(c.found)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // fakeRepository answers as pgBackRest does. The tests of package e2e use the real one.
@@ -18,13 +20,19 @@ type fakeRepository struct {
 	backups []string
 	lists   map[string]listing // by the path below the archive's directory
 	clock   int64
+	size    int // of a segment
 }
 
 func newRepository(t *testing.T) *fakeRepository {
-	return &fakeRepository{t: t, dir: t.TempDir(), lists: map[string]listing{"": {}}}
+	return &fakeRepository{t: t, dir: t.TempDir(), lists: map[string]listing{"": {}}, size: 16 << 20}
 }
 
-func segment(timeline, n int) string { return fmt.Sprintf("%08X%08X%08X", timeline, n>>8, n&255) }
+func segment(timeline, n int) string { return segmentOfSize(timeline, n, 16<<20) }
+
+func segmentOfSize(timeline, n, size int) string {
+	name, _ := postgres.WALFileName(postgres.Timeline(timeline), postgres.LSN(n)*postgres.LSN(size), size)
+	return name
+}
 
 var checksum = "-" + strings.Repeat("0", 40)
 
@@ -43,7 +51,7 @@ func (f *fakeRepository) add(name string) {
 
 func (f *fakeRepository) archive(timeline, first, last int) *fakeRepository {
 	for n := first; n <= last; n++ {
-		f.add(segment(timeline, n) + checksum + ".gz")
+		f.add(segmentOfSize(timeline, n, f.size) + checksum + ".gz")
 	}
 	return f
 }
@@ -64,9 +72,10 @@ func (f *fakeRepository) promote(timeline int, history string) *fakeRepository {
 // backUp lists a backup that lies in one segment, and is named after it.
 func (f *fakeRepository) backUp(timeline, n int) *fakeRepository {
 	f.clock++
+	start := postgres.LSN(n) * postgres.LSN(f.size)
 	f.backups = append(f.backups, fmt.Sprintf(`{"label": "b%d", "database": {"id": 1, "repo-key": 1},
-		"archive": {"start": %q, "stop": %[2]q}, "lsn": {"start": "%[3]X/%[4]X000028", "stop": "%[3]X/%[4]X000100"},
-		"timestamp": {"stop": %[5]d}}`, n, segment(timeline, n), n>>8, n&255, f.clock))
+		"archive": {"start": %q, "stop": %[2]q}, "lsn": {"start": "%[3]s", "stop": "%[4]s"},
+		"timestamp": {"stop": %[5]d}}`, n, segmentOfSize(timeline, n, f.size), start+0x28, start+0x100, f.clock))
 	return f
 }
 

@@ -14,7 +14,8 @@ type route struct {
 	size postgres.LSN // of a segment
 }
 
-func routeTo(t timeline, from Backup) route { return route{t, postgres.LSN(from.segmentSize())} }
+// archiveEnd is the end of the last segment of the timeline.
+func (r route) archiveEnd() postgres.LSN { return r.end(int(r.size)) }
 
 // nameAt returns the segment that begins at start. One with a timeline switch in it is read from
 // the later timeline, which has a copy of its first part.
@@ -80,7 +81,7 @@ const (
 
 // isInTail reports whether a parallel archive-push can have overtaken the gap.
 func (r route) isInTail(g gap) bool {
-	return r.end(int(r.size))-g.from <= (interruptedTail+1)*r.size
+	return r.archiveEnd()-g.from <= (interruptedTail+1)*r.size
 }
 
 // isInterrupted reports whether a temporary file shows that archive-push has begun the gap's first

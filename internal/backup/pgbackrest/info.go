@@ -44,6 +44,8 @@ type Backup struct {
 		OID         json.Number
 		Destination string
 	}
+
+	sizes []int // of a segment, if more is known of them than the backup itself shows
 }
 
 // Ended is rounded down to the second.
@@ -63,21 +65,6 @@ func (b Backup) WALDir() string {
 func (b Backup) end() postgres.Position {
 	lsn, _ := postgres.ParseLSN(b.LSN.Stop)
 	return postgres.Position{Timeline: timelineOf(b.Archive.Start), LSN: lsn}
-}
-
-// segmentSize is derived from the name of the backup's first segment. The repository has no record.
-func (b Backup) segmentSize() int {
-	const usual = 16 << 20
-	start, _ := postgres.ParseLSN(b.LSN.Start) // without it, no size matches
-	for size := 1 << 20; size <= 1<<30; size *= 2 {
-		if name, _ := postgres.WALFileName(b.end().Timeline, start, size); name == b.Archive.Start {
-			if strings.HasSuffix(name, "00000000") { // all larger sizes match too
-				return max(size, usual)
-			}
-			return size
-		}
-	}
-	return usual
 }
 
 // timelineOf reads the beginning of a name in the archive. It returns 0 for other names.
@@ -185,6 +172,7 @@ func ParseInfo(out []byte) (Info, error) {
 	if len(all) != 1 {
 		return Info{}, fmt.Errorf("pgbackrest info lists %d stanzas, but the command must name one", len(all))
 	}
+	all[0].shareSegmentSizes()
 	return all[0], nil
 }
 

@@ -38,6 +38,8 @@ type Survey struct {
 	SystemID string
 	Major    int
 	End      postgres.Position // how far a replay can get, and the timeline to follow
+	// IsEndGuessed means that the LSN of End rests on a size of segments that no backup proves.
+	IsEndGuessed bool
 	// Warnings are about newer commits that may yet be recovered. Gap is one of them, or empty.
 	Warnings []string
 	Gap      string
@@ -82,7 +84,7 @@ func (s Stanza) Survey(ctx context.Context, q Query) (Survey, error) {
 		found.Backup, err = t.firstUsable(backups)
 	}
 	if err == nil {
-		err = found.findEnd(ctx, a, routeTo(t, found.Backup), q.IsCopy)
+		err = found.findEnd(ctx, a, t, q.IsCopy)
 	}
 	found.noteSuccessor(all, t)
 	return found, err
@@ -95,10 +97,14 @@ func upToTarget(all []Backup, t restore.Target) []Backup {
 }
 
 // findEnd sets s.End, and says what the archive has beyond it.
-func (s *Survey) findEnd(ctx context.Context, a *archive, r route, isCopy bool) error {
-	end := r.end(int(r.size))
-	s.End = postgres.Position{Timeline: r.number, LSN: end}
-	gaps, err := a.gaps(ctx, r, r.startOf(s.Backup.Archive.Stop)+r.size, end)
+func (s *Survey) findEnd(ctx context.Context, a *archive, t timeline, isCopy bool) error {
+	r, err := a.likeliestRoute(ctx, t, s.Backup, route.archiveEnd)
+	if err != nil {
+		return err
+	}
+	s.IsEndGuessed, s.Backup.sizes = len(s.Backup.segmentSizes()) > 1, []int{int(r.size)}
+	s.End = postgres.Position{Timeline: r.number, LSN: r.archiveEnd()}
+	gaps, err := a.gaps(ctx, r, r.startOf(s.Backup.Archive.Stop)+r.size, s.End.LSN)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,8 @@ func (a timelines) choose(named postgres.Timeline, backups []Backup) (timeline, 
 // archive-check=n, a backup may be listed although the archive ends before it does.
 func (t timeline) firstUsable(backups []Backup) (Backup, error) {
 	for _, b := range backups {
-		if t.descendsFrom(b) && b.end().LSN <= t.end(b.segmentSize()) {
+		isArchived := func(segmentSize int) bool { return b.end().LSN <= t.end(segmentSize) }
+		if t.descendsFrom(b) && slices.ContainsFunc(b.segmentSizes(), isArchived) {
 			return b, nil
 		}
 	}

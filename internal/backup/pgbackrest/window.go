@@ -28,15 +28,14 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 	if len(backups) == 0 {
 		return backup.Window{}, i.explain(errors.New("the repository has no backup of the cluster's present data"))
 	}
-	newest := backups[len(backups)-1]
 	if q.Timeline == 0 {
-		q.Timeline = newest.end().Timeline
+		q.Timeline = backups[len(backups)-1].end().Timeline
 	}
 	a, err := s.openArchive(ctx, i, q.SystemID)
 	if err != nil {
 		return backup.Window{}, err
 	}
-	r, err := a.routeOf(ctx, q.Timeline, newest)
+	r, err := a.routeOf(ctx, q, backups)
 	if err != nil {
 		return backup.Window{}, err
 	}
@@ -64,14 +63,20 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 	return w, nil
 }
 
-func (a *archive) routeOf(ctx context.Context, t postgres.Timeline, b Backup) (r route, _ error) {
-	all, err := a.ends(ctx, t)
+func (a *archive) routeOf(ctx context.Context, q backup.WindowQuery, backups []Backup) (route, error) {
+	all, err := a.ends(ctx, q.Timeline)
 	if err != nil {
-		return r, err
+		return route{}, err
 	}
-	r = routeTo(all[t], b)
-	r.history, err = a.history(ctx, t)
-	return r, err
+	t, oldest, newest := all[q.Timeline], backups[0], backups[len(backups)-1]
+	if t.history, err = a.history(ctx, q.Timeline); err != nil {
+		return route{}, err
+	}
+	oldest.sizes = newest.segmentSizes() // the check begins with the oldest, but has the present size
+	return a.likeliestRoute(ctx, t, oldest, func(r route) postgres.LSN {
+		_, end := r.expected(q.LastArchived, newest)
+		return end
+	})
 }
 
 // expected returns up to where all WAL must be in the archive by now, and where the check ends. The
@@ -87,7 +92,7 @@ func (r route) expected(lastArchived string, newest Backup) (due, end postgres.L
 		due = max(due, start+r.size)
 		return due, due
 	}
-	return due, max(due, r.end(int(r.size)))
+	return due, max(due, r.archiveEnd())
 }
 
 // windowOf returns the range around the newest backup that has its own WAL. backups has the oldest
