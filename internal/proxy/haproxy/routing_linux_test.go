@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/freeport"
 )
@@ -32,6 +34,7 @@ type fakeMember struct {
 	lags      atomic.Bool  // the standby is too far behind for readers
 	checks    atomic.Int32 // how often /primary was asked
 	queries   atomic.Int32 // how many requests the database has answered
+	arrivals  atomic.Int32 // how many connections have sent anything to the database
 
 	agent, database *httptest.Server
 }
@@ -52,13 +55,24 @@ func (m *fakeMember) serveAgent(w http.ResponseWriter, r *http.Request) {
 }
 
 func (m *fakeMember) startDatabase(t *testing.T) {
-	m.database = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	m.database = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.queries.Add(1)
 		if r.URL.Path == "/silence" {
 			<-t.Context().Done()
 		}
 		fmt.Fprint(w, m.name)
 	}))
+	m.database.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateActive {
+			m.arrivals.Add(1)
+		}
+	}
+	var tcp net.ListenConfig
+	tcp.SetMultipathTCP(false) // such a socket would refuse the filter of wantCancel
+	listener, err := tcp.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must(t, errors.Join(err, m.database.Listener.Close()))
+	m.database.Listener = listener
+	m.database.Start()
 	t.Cleanup(m.database.Close)
 }
 
@@ -283,6 +297,41 @@ func TestAbandonedSessionsFreeTheirPlaces(t *testing.T) {
 		must(t, conn.Close())
 	}
 	wantMember(t, connect(t, port), primary)
+}
+
+// cancelRequest has the length and the code of a CancelRequest, a process id, and a key.
+const cancelRequest = "\x00\x00\x00\x10" + "\x04\xd2\x16\x2e" + "pid." + "key."
+
+// wantCancel sends a cancel request as tokio-postgres does, which closes its socket at once. The
+// database drops new connections meanwhile, because on loopback HAProxy would connect at once too.
+func wantCancel(t *testing.T, session net.Conn, m *fakeMember) {
+	t.Helper()
+	listener, err := m.database.Listener.(*net.TCPListener).SyscallConn()
+	must(t, err)
+	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	must(t, listener.Control(func(fd uintptr) {
+		must(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
+	}))
+	before := m.arrivals.Load()
+	conn := connect(t, session.RemoteAddr().(*net.TCPAddr).Port)
+	fmt.Fprint(conn, cancelRequest)
+	must(t, conn.Close())
+	m.awaitChecks(t, 4)
+	must(t, listener.Control(func(fd uintptr) {
+		must(t, unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0))
+	}))
+	await(t, "the cancel request reaches "+m.name, func() bool { return m.arrivals.Load() > before })
+}
+
+func TestCancelRequestOutlivesItsClient(t *testing.T) {
+	primary, standby, writer, reader := startSessions(t)
+	wantCancel(t, writer, primary)
+	wantCancel(t, reader, standby)
+
+	primary.isPrimary.Store(false)
+	standby.isPrimary.Store(true)
+	awaitClosed(t, writer)
+	wantCancel(t, writer, standby)
 }
 
 // Since 3.3, HAProxy would look for the request's host name in the member's certificate.
