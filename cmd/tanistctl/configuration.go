@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/config/yamlfile"
+	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
@@ -133,11 +134,11 @@ func (a *app) userConfigDir(system string) string {
 func (a *app) installedConfig() (string, error) {
 	var found []string
 	for _, pattern := range a.installedGlobs {
-		files, err := filepath.Glob(pattern)
+		matches, err := filepath.Glob(pattern)
 		if err != nil {
 			return "", fmt.Errorf("look for the agent's configuration: %w", err)
 		}
-		found = append(found, files...)
+		found = append(found, matches...)
 	}
 	if len(found) == 0 {
 		return "", nil
@@ -164,8 +165,12 @@ func (a *app) installedConfig() (string, error) {
 // isFragment reports whether a file names no cluster, as /etc/patroni/dcs.yml of Debian's Patroni.
 // One that cannot be read may name one.
 func isFragment(path string) bool {
-	tree, _, err := yamlfile.ReadFile(path)
-	return err == nil && tree.Values["scope"] == nil
+	text, err := files.ReadFile(path, files.Text)
+	if err != nil {
+		return false
+	}
+	tree, _, err := yamlfile.Read(path, text)
+	return yamlfile.IsEmpty(text) || err == nil && tree.Values["scope"] == nil
 }
 
 // connect opens the store of cfg. It sends no request.

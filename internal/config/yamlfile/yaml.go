@@ -66,6 +66,12 @@ func Read(source string, data []byte) (*document.Tree, []document.Warning, error
 	return r.tree, r.warnings, nil
 }
 
+// IsEmpty reports whether data has no document, or only comments. Read refuses such a text.
+func IsEmpty(data []byte) bool {
+	root, err := parseYAML(data)
+	return err == nil && root == nil
+}
+
 // parseYAML returns the root node of the only document, nil if there is none.
 func parseYAML(data []byte) (root *yaml.Node, err error) {
 	defer func() {
