@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // cycleSlack is how long members may wait for each other before they have to notice it: each polls
@@ -14,10 +15,14 @@ import (
 const cycleSlack = 3500 * time.Millisecond
 
 // yieldedTo is the member that n lets go first, and when it last decided that. It is nil if there
-// is none, or if the two cannot hear of each other.
+// is none, or if the two cannot hear of each other. A member that starts its server has stopped
+// waiting, although it still shows its last wait for a few seconds.
 func (n *node) yieldedTo() (*node, time.Time) {
 	w, a := n.w, n.agent
 	if a == nil || n.isPatroni || w.isLossy {
+		return nil, time.Time{}
+	}
+	if t := a.machine.View().Task; t != nil && t.Task.Kind == postgres.TaskStart && a.rule == "task.running" {
 		return nil, time.Time{}
 	}
 	y := a.machine.View().Internal.Yield
