@@ -147,9 +147,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldSucceeded(v)
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
-	if m := e.Cluster.Member(v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
-		v.Store.MemberAt = time.Time{} // our member key was deleted
-	}
+	foldOwnMemberKey(now, v)
 	v.Internal.Renewal.see(now, e.Cluster.Renewal.Version)
 	foldLeaderSeen(now, v)
 	v.Failsafe.Members = e.Cluster.Failsafe
@@ -328,6 +326,22 @@ func (e SessionKept) fold(now time.Time, v *View) {
 	}
 	if e.Alive.Version > v.Store.Seen {
 		v.Store.Stale, v.Store.Seen = true, e.Alive.Version
+	}
+}
+
+// namesakeRewriteInterval keeps two agents with one name from flooding the DCS, by overwriting each
+// other's member key as fast as they read it.
+const namesakeRewriteInterval = time.Second
+
+// foldOwnMemberKey notes that our member key must be written again, if it was deleted or replaced.
+func foldOwnMemberKey(now time.Time, v *View) {
+	m := v.Store.Cluster.Member(v.Self.Name)
+	if v.Session.ID == "" || m != nil && m.Meta.Session == v.Session.ID {
+		return
+	}
+	isNamesake := m != nil && m.Data.APIURL != v.Self.APIURL
+	if !isNamesake || v.HoldsKey() || now.Sub(v.Store.MemberAt) >= namesakeRewriteInterval {
+		v.Store.MemberAt = time.Time{}
 	}
 }
 
