@@ -227,14 +227,25 @@ func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
 		return exemptJustCloned
 	}
 	c, err := w.cluster()
-	// A leader that has stepped down is awaited only if /status shows that the candidate is behind.
-	if err == nil && p.answer.GaveUp != "" && c.Status.Leader == n.memberName && w.storeLostAt.After(n.election.at) &&
-		uint64(a.n.server.Position().LSN) >= c.Status.Optime {
-		return exemptUnpublished
-	}
 	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil
 	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {
 		return exemptReplacedData
+	}
+	if err == nil && p.answer.GaveUp != "" && c.Status.Leader == n.memberName {
+		return w.whyFormerLeaderIsNotAwaited(n, a, c.Status)
+	}
+	return ""
+}
+
+// whyFormerLeaderIsNotAwaited is for a leader that has stepped down. An election waits for it only
+// if /status shows that the candidate is behind, and only during its first W (safety 3.2).
+func (w *World) whyFormerLeaderIsNotAwaited(n *node, a *agent, status dcs.Status) exemption {
+	v := (*state.View)(a.machine.View())
+	switch {
+	case w.storeLostAt.After(n.election.at) && uint64(a.n.server.Position().LSN) >= status.Optime:
+		return exemptUnpublished
+	case a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now()):
+		return exemptLateFormerLeader
 	}
 	return ""
 }
