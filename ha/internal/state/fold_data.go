@@ -81,7 +81,7 @@ func whyReplaced(v *View) string {
 	case o.Stored.LSN == 0:
 		return ""
 	}
-	had := ownTimelineEnd(v)
+	had := positionInHistory(v)
 	if d.SystemID == v.LocalSystemID() {
 		had = later(had, d.Had)
 	}
@@ -91,16 +91,24 @@ func whyReplaced(v *View) string {
 	return fmt.Sprintf("the data directory was rolled back: its WAL ends at %s, and this member had %s", o.Stored, had)
 }
 
-// ownTimelineEnd is where /history says that the timeline of a stopped primary ended. The next
+// positionInHistory is how far /history shows that this member's WAL has reached. It has begun the
+// timeline to which it was promoted. If the timeline of its stopped primary has ended, the next
 // leader got that WAL from here.
-func ownTimelineEnd(v *View) (end postgres.Position) {
-	o := &v.Local.Obs
-	if o.Standby || v.SystemID() != v.LocalSystemID() {
+func positionInHistory(v *View) (end postgres.Position) {
+	o, lines := &v.Local.Obs, v.Store.Cluster.History
+	if v.SystemID() != v.LocalSystemID() {
 		return end
 	}
-	for _, h := range v.Store.Cluster.History {
-		if postgres.Timeline(h.Timeline) == o.Stored.Timeline {
-			end = postgres.Position{Timeline: o.Stored.Timeline, LSN: postgres.LSN(h.LSN)}
+	for i, h := range lines {
+		ended, next := postgres.Timeline(h.Timeline), postgres.Timeline(h.Timeline+1)
+		if i+1 < len(lines) { // numbers may have been skipped
+			next = postgres.Timeline(lines[i+1].Timeline)
+		}
+		switch {
+		case h.Leader == v.Self.Name:
+			end = later(end, postgres.Position{Timeline: next, LSN: postgres.LSN(h.LSN)})
+		case !o.Standby && ended == o.Stored.Timeline:
+			end = later(end, postgres.Position{Timeline: ended, LSN: postgres.LSN(h.LSN)})
 		}
 	}
 	return end

@@ -64,6 +64,9 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 	noKey := func(v *View) { v.Store.Cluster.Members = nil }
 	crashes := func(v *View) { v.Local = crashedPrimary().Local }
 	history := func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: 2, LSN: 101}} }
+	promoted := func(name string, from uint32) step {
+		return func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: from, LSN: 100, Leader: name}} }
+	}
 	standby := func(v *View) { v.Local.Obs.Standby = true }
 	runs := func(v *View) { run(v, at(2, 100), false) }
 	ahead, judged := status("a", at(2, 101)), func(v *View) { judge(v) }
@@ -91,6 +94,9 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 
 		"the next leader got more of our timeline": {[]step{history}, true},
 		"a standby merely lags":                    {[]step{history, standby}, false},
+		"a standby from before our promotion":      {[]step{promoted("a", 2), standby}, true},
+		"a standby on our own timeline":            {[]step{promoted("a", 1), standby}, false},
+		"a standby from before the promotion of b": {[]step{promoted("b", 2), standby}, false},
 		"a member has more of our timeline":        {[]step{answer(system, at(2, 101))}, true},
 		"a member has more of an earlier one":      {[]step{answer(system, at(1, 200))}, false},
 		"another cluster answers":                  {[]step{answer("other", at(2, 101))}, false},
