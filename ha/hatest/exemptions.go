@@ -152,6 +152,8 @@ var (
 var (
 	exemptWaitForReplay = newExemption("cycle-member-replays", "safety 15.1",
 		"in vacant.undecided or vacant.stopped-first, while the awaited server has not found the end of its WAL")
+	exemptTwoBranches = newExemption("cycle-of-two-branches", "safety 15.1",
+		"the newer timeline lacks more than maximum_lag_on_failover, and the message names the failover to run")
 	exemptEarlierElection = newExemption("cycle-of-earlier-election", "safety 15.1",
 		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
 )

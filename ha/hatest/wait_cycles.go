@@ -36,6 +36,9 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	return other, at
 }
 
+// branchAdvice is part of the message that leaves the choice between two branches to an operator.
+const branchAdvice = "but its timeline is missing too many commits of the last leader"
+
 // whyWaitIsHarmless returns the exemption under which a may wait for n although n waits for a.
 // Nothing that n waits for holds its replay up.
 func (a *agent) whyWaitIsHarmless(n *node) exemption {
@@ -47,6 +50,8 @@ func (a *agent) whyWaitIsHarmless(n *node) exemption {
 		return exemptEarlierElection
 	case awaitsPosition && n.agent != nil && !n.agent.machine.View().Local.LowerBound.IsZero():
 		return exemptWaitForReplay
+	case a.rule == "vacant.behind" && strings.Contains(a.machine.Brief().Reason.Text, branchAdvice):
+		return exemptTwoBranches
 	}
 	return ""
 }
