@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -68,6 +69,29 @@ func TestLeaderFromASnapshot(t *testing.T) {
 	if log := leader.Log(); strings.Contains(log, "pg_rewind from") || strings.Contains(log, "reinitializing") {
 		t.Error("the former leader has discarded data, although all of its WAL is the new leader's")
 	}
+}
+
+// TestLeaderFromASnapshotOfItsTimeAsAStandby starts the agent only when the successor has replaced
+// /status. The successor's /sync still lists the member, and only /history shows the rollback.
+//
+//evidence:c17 may-skip
+func TestLeaderFromASnapshotOfItsTimeAsAStandby(t *testing.T) {
+	c, first, second := startStrictPair(t)
+	snapshot := c.snapshot(second)
+	c.ctl("switchover", c.Scope, "--candidate", second.Name, "--force")
+	c.checkReplication(second, "acknowledged")
+	c.awaitSynchronousStandby(second)
+	c.mustDo(second.KillHost)
+	c.restoreInPlace(second, snapshot)
+	eventually(t, "the successor writes /status", func() (bool, string) {
+		kv, err := c.Store.Get(t.Context(), c.Key("status"))
+		return err == nil && kv != nil && strings.Contains(string(kv.Value), `"tanist_leader":"`+first.Name) &&
+			!strings.Contains(string(kv.Value), `"tanist_timeline":1`), fmt.Sprint(kv, err)
+	})
+	c.must(second.Start())
+	c.awaitLogLine(second, "was rolled back: its WAL ends at .* on timeline 1")
+	c.checkReplication(first, "later")
+	c.awaitTables("acknowledged later")
 }
 
 // TestSnapshotStartedByHand lets a primary run on a snapshot before its agent starts. It is
