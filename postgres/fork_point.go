@@ -7,12 +7,16 @@ func Leaves(local Standing, up Lineage) (LSN, bool) {
 	if point, ok := historyFork(local, up.History); ok {
 		return point, true
 	}
-	switch tl := local.Position.Timeline; {
-	case tl == up.Timeline:
+	tl := local.Position.Timeline
+	if tl == up.Timeline {
 		return up.LSN, up.LSN != 0
-	case tl > up.Timeline:
-		return local.History.SwitchPoint(up.Timeline)
-	default:
-		return up.History.SwitchPoint(tl)
 	}
+	if point, ok := local.History.SwitchPoint(up.Timeline); ok {
+		return point, true
+	}
+	if point, ok := up.History.SwitchPoint(tl); ok || len(local.History) == 0 {
+		return point, ok
+	}
+	// The histories agree, and neither has the other's timeline: both began at the same position.
+	return local.History[len(local.History)-1].LSN, true
 }

@@ -24,6 +24,12 @@ func TestLeaves(t *testing.T) {
 		"an older leader took over again": {
 			at(3, History{one, two}), Lineage{Timeline: 2, History: History{one}}, 200, true,
 		},
+		"both were promoted at the same position": {
+			at(2, History{one}), Lineage{Timeline: 3, History: History{one}}, 100, true,
+		},
+		"likewise, and the earlier one leads again": {
+			at(3, History{one}), Lineage{Timeline: 2, History: History{one}}, 100, true,
+		},
 		"no ancestor, and no history is known": {at(2, nil), Lineage{Timeline: 3, History: History{one}}, 0, false},
 	} {
 		if got, known := Leaves(c.local, c.up); got != c.want || known != c.known {
