@@ -215,7 +215,7 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 	if n := v.Settings.MaxTimelinesHistory; n > 0 {
 		switches = switches[max(len(switches)-n, 0):]
 	}
-	if listsSwitches(v.Store.Cluster.History, switches) {
+	if listsSwitches(v.Store.Cluster.History, switches, v.Self.Name) {
 		return pass("/history is up to date")
 	}
 	return act("/history lacks the newest timeline",
@@ -224,11 +224,11 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 
 // listsSwitches reports whether h has exactly these switches, and names the leader after the last.
 // It allocates nothing, as each pass of the rules calls it.
-func listsSwitches(h dcs.History, switches postgres.History) bool {
+func listsSwitches(h dcs.History, switches postgres.History, leader string) bool {
 	isSame := func(l dcs.HistoryLine, s postgres.Switch) bool {
 		return l.Timeline == uint32(s.Parent) && l.LSN == uint64(s.LSN) && l.Reason == s.Reason
 	}
-	return slices.EqualFunc(h, switches, isSame) && (len(h) == 0 || h[len(h)-1].Leader != "")
+	return slices.EqualFunc(h, switches, isSame) && (len(h) == 0 || h[len(h)-1].Leader == leader)
 }
 
 // leaderEvent records in the DCS how this node became leader, so that the reason is still known
@@ -272,7 +272,8 @@ func timelineHistory(now time.Time, v *state.View, switches postgres.History) dc
 		if o, ok := old[[2]uint64{uint64(l.Timeline), l.LSN}]; ok {
 			l.Timestamp, l.Leader = o.Timestamp, o.Leader
 		}
-		if l.Leader == "" && i == len(switches)-1 {
+		// The same line may name a member that was promoted at the same position, and lost at once.
+		if l.Leader != v.Self.Name && i == len(switches)-1 {
 			l.Timestamp, l.Leader = now.UTC().Format("2006-01-02T15:04:05.000000+00:00"), v.Self.Name
 		}
 		h = append(h, l)
