@@ -48,7 +48,7 @@ var (
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
 		"no member with that WAL took part for W; maximum_lag_on_failover at most, and reported as an event")
 	exemptLateFormerLeader = newExemption("loss-former-leader-late", "risk 1",
-		"it had given up the key, and its server was still stopped when the election had lasted for W")
+		"it had given up the key, the election had lasted for W, and it had answered for at most a second")
 	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",
 		"the winner's last poll of it had no answer")
 	exemptNoPosition = newExemption("loss-standby-without-position", "risk 1",

@@ -241,10 +241,11 @@ func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
 // if /status shows that the candidate is behind, and only during its first W (safety 3.2).
 func (w *World) whyFormerLeaderIsNotAwaited(n *node, a *agent, status dcs.Status) exemption {
 	v := (*state.View)(a.machine.View())
+	hasJustReturned := a.now().Sub(v.Peers[n.memberName].Internal.Answering) <= time.Second
 	switch {
 	case w.storeLostAt.After(n.election.at) && uint64(a.n.server.Position().LSN) >= status.Optime:
 		return exemptUnpublished
-	case a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now()):
+	case hasJustReturned && a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now()):
 		return exemptLateFormerLeader
 	}
 	return ""
