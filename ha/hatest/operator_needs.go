@@ -114,9 +114,11 @@ func (d duty) isOnUnknownBranch(n *node) bool {
 }
 
 // wasStoppedBeforeLostPrimary reports whether n has to wait for a last primary that reports no
-// position (safety 3.11).
+// position, or has no member key (safety 3.11).
 func (d duty) wasStoppedBeforeLostPrimary(n *node) bool {
-	isLost := func(p *node) bool { return p != nil && p != n && !d.reportsPosition(p, n) }
+	isLost := func(p *node) bool {
+		return p != nil && p != n && (!d.reportsPosition(p, n) || !d.reachesStore(p) && !hasMemberKey(&d.keys, p))
+	}
 	at := n.server.Position()
 	isOutdated := uint32(at.Timeline) < d.keys.Reserved.Timeline || uint64(at.LSN) < d.keys.Status.Optime
 	s := &n.shutdown
