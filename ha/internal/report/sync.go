@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -21,6 +22,11 @@ func CommitsBlocked(v *state.View) string {
 	if names := v.AwaitedReplays(); len(names) > 0 {
 		return "commits with remote_apply are waiting for WAL replay on " + strings.Join(names, ", ") +
 			" (hint: look there for a long query, a paused replay or recovery_min_apply_delay)"
+	}
+	if s, isHung := v.HungSender(); isHung {
+		return fmt.Sprintf("commits are blocked, because the WAL sender of %s hangs, and still counts as synchronous "+
+			"(hint: find out what process %d on %s is waiting for, or run: tanistctl restart %s %[3]s)",
+			s.Application, s.PID, v.Self.Name, v.Self.Scope)
 	}
 	hint := "start a standby, or fix its network connection"
 	if sites := v.Settings.Sync.CrossSiteFor(v.Settings.Site); v.Settings.Sync.On() && sites.Restricts() {

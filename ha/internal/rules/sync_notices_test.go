@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
@@ -51,6 +52,27 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			p.run(time.Second)
 			reported(false)
 		})
+	}
+}
+
+// PostgreSQL prefers a WAL sender that has not read the new list, if it comes first in its array.
+// The matrix has shown that in state/frozen-wal-sender/agent-restart/strict.
+func TestHungSenderIsReported(t *testing.T) {
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b", "c")
+	p.v.Self.Scope, p.senders[0].PID, p.writes = "demo", 77, true
+	p.run(time.Second)
+	p.want(t, "b", "b")
+	p.stalled, p.frozen = []string{"b"}, "b"
+	p.run(2*state.StallTimeout + report.BlockedCommitsGrace)
+	const want = "the WAL sender of b hangs, and still counts as synchronous " +
+		"(hint: find out what process 77 on a is waiting for, or run: tanistctl restart demo a)"
+	if got := report.CommitsBlocked(&p.v); p.names != "c" || !strings.HasSuffix(got, want) {
+		t.Errorf("with the list %q, the report is %q", p.names, got)
+	}
+	p.stalled, p.frozen = nil, ""
+	p.run(time.Second)
+	if got := report.CommitsBlocked(&p.v); got != "" {
+		t.Errorf("the report outlasts the hang: %q", got)
 	}
 }
 

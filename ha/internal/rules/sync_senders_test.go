@@ -25,6 +25,7 @@ type fakeSyncPrimary struct {
 	applies bool         // a commit waits for the replay
 	commit  postgres.LSN // where that commit ends
 	busy    []string     // these senders are never idle
+	frozen  string       // this sender reads no new list, and stays the synchronous one
 	version int
 	writes  bool // clients commit, so that some commit waits in each observation
 	steps   []Verdict
@@ -70,6 +71,11 @@ func (p *fakeSyncPrimary) facts() *postgres.SQLFacts {
 		if s.Flush != 0 && (listed.Has("*") || listed.Has(s.Application)) {
 			s.SyncPriority, s.SyncState = 1, "sync"
 			f.SyncSettled = f.SyncSettled && !slices.Contains(p.busy, s.Application)
+		}
+		if s.Application == p.frozen {
+			s.SyncPriority, s.SyncState = 1, "sync"
+		} else if p.frozen != "" && s.SyncPriority > 0 {
+			s.SyncState = "potential"
 		}
 	}
 	f.Senders, f.CommitsWait = slices.Clone(p.senders), p.writes && p.names != ""

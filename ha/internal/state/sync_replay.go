@@ -53,7 +53,7 @@ func hasEnoughCopies(sql *postgres.SQLFacts, end postgres.LSN) bool {
 	names, _ := postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server has taken it
 	copies := 0
 	for _, s := range sql.Senders {
-		if IsSynchronousSender(s) && s.SyncState != "potential" && s.Flush >= end {
+		if confirmsCommits(s) && s.Flush >= end {
 			copies++
 		}
 	}

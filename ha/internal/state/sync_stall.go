@@ -123,9 +123,31 @@ func missingStandbys(v *View) int {
 		return 0
 	}
 	for _, s := range v.MemberSenders() {
-		if IsSynchronousSender(s) && !IsStalled(v.Standbys[s.Application], v.Local.Sent) {
+		if confirmsCommits(s) && !IsStalled(v.Standbys[s.Application], v.Local.Sent) {
 			names.Num--
 		}
 	}
 	return names.Num
+}
+
+// confirmsCommits is false for a potential standby, which counts only when another one has left.
+func confirmsCommits(s postgres.Sender) bool {
+	return IsSynchronousSender(s) && s.SyncState != "potential"
+}
+
+// HungSender returns a WAL sender that commits wait for, although its standby has left
+// synchronous_standby_names. Each sender reads that list by itself, so this one must be hanging.
+func (v *View) HungSender() (s postgres.Sender, isFound bool) {
+	sql := v.Local.Obs.SQL
+	if sql == nil {
+		return s, false
+	}
+	names, _ := postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server has taken it
+	for i, s := range v.MemberSenders() {
+		if s.SyncState == "sync" && IsStalled(v.Standbys[s.Application], v.Local.Sent) &&
+			!synchronous.InForce(TruncatedSyncNames(names), sql.Senders[i:i+1], 0) {
+			return s, true
+		}
+	}
+	return s, false
 }

@@ -33,9 +33,10 @@ func frozenStates() []state {
 		frozen("autovacuum-launcher", onPrimary, "autovacuum launcher", holdsUpStop),
 		frozen("archiver", onPrimary, "archiver", holdsUpStop),
 		{name: "frozen-backend", hold: freezeBackend, expectation: holdsUpStop},
-		// /sync names a new standby only when each WAL sender uses the new list.
+		// /sync names a new standby only when each WAL sender uses the new list. PostgreSQL may also
+		// keep preferring the frozen sender, depending on which one has connected first.
 		{name: "frozen-wal-sender", place: onStandby, hold: freezeSenderOf, expectation: expectation{
-			lacksStandby: []string{lostStandby}, strictNeedsRepair: []string{lostPrimary},
+			lacksStandby: []string{lostStandby}, strictNeedsRepair: []string{lostPrimary, switchover, agentRestart},
 			mayRefuse: true, delays: holdsUpStop.delays,
 		}},
 		// The postmaster passes a reload on, so the primary cannot get another synchronous standby.
