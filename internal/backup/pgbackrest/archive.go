@@ -25,8 +25,8 @@ var (
 		`^([0-9A-F]{24}(?:\.partial)?)-[0-9a-f]{40}(?:\.(?:gz|lz4|zst|xz|bz2))?(\.pgbackrest\.tmp)?$`)
 )
 
-// repoOption does not match options such as --repo1-path.
-var repoOption = regexp.MustCompile(`--repo\b`)
+// repoOption does not match options such as --repo-path.
+var repoOption = regexp.MustCompile(`--repo([= ]|$)`)
 
 const (
 	folderNameLength = 16

@@ -89,7 +89,7 @@ func TestWindowOfALargeArchiveHasABoundedCost(t *testing.T) {
 }
 
 func TestWindowWithACommandThatNamesTheRepository(t *testing.T) {
-	for _, options := range []string{"--repo=1", "--repo 1", "--repo1-path=/backups"} {
+	for _, options := range []string{"--repo=1", "--repo 1", "--repo1-path=/backups", "--repo-path=/backups"} {
 		f := newRepository(t).backUp(1, 2).archive(1, 2, 3).promote(2, "1 0/4000100").archive(2, 5, 5)
 		f.options = strings.Fields(options)
 		checkTexts(t, options, f.window(2, "").Gaps, segment(2, 4))
