@@ -44,7 +44,7 @@ type agent struct {
 	hadLostPrimary            bool            // its primary was out of reach then
 	afterExit                 func()          // runs in place of its supervisor; may be nil
 	clusterAtAcquire          *dcs.Cluster    // the store when it acquired the key for a standby; nil otherwise
-	hungRequest               struct {        // the store request that gets no reply
+	hungRequest               struct {        // the store request that has no reply yet
 		id  uint64
 		end func()
 	}

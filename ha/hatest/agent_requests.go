@@ -112,50 +112,71 @@ func (a *agent) configure(r ha.Request, x ha.Configure) {
 func (w *World) storeRequest(a *agent, r ha.Request) {
 	fate, delay := w.drawRequestOutcome(a.n)
 	there, back := delay+w.delayAcquire(a, r)+w.delayExpiry(r), w.replyDelay(r)
-	w.clock.After(there, func() {
-		r := w.refreshPreconditions(r)
-		once := func(r ha.Request) ha.Event {
-			if fate == memory.Served && (a.n.storeCut || w.storeDown) {
-				fate = memory.RequestLost
+	isOnItsWay := true
+	arrive := func() {
+		if isOnItsWay {
+			isOnItsWay = false
+			w.answerRequest(a, r, fate, back)
+		}
+	}
+	w.clock.After(there, arrive)
+	// A cancellation may overtake the request or follow it. An agent that exits waits for neither,
+	// so its request can still arrive after its end.
+	a.hungRequest.id, a.hungRequest.end = r.ID, func() {
+		if isOnItsWay && !a.isExiting {
+			if fate == memory.Served {
+				fate = []memory.Fate{memory.RequestLost, memory.ReplyLost}[w.rng.IntN(2)]
 			}
-			a.serveReader()
-			first := true
-			a.backend.Inject(func(op memory.Op) memory.Fate {
-				if fate == memory.ReplyLost && !first && w.rng.IntN(2) == 0 {
-					return memory.Served
-				}
-				first = false
-				if fate == memory.Served && w.clock.Now.Before(a.n.deposedReplyUntil) {
-					return w.applyRefusal(op, memory.Deposed)
-				}
-				return w.applyRefusal(op, fate)
-			})
-			ev := w.stripTanistFields(a, w.serveFromCache(a, w.serve(a, r)))
-			a.noteRead(ev)
-			w.noteHolder(a, r)
-			w.checkRelease(a, ev)
-			w.recordRelease(a, ev)
-			w.checkSyncKeyRestored(a, ev)
-			w.isolateAfterRelease(a.n, ev)
-			w.store.Tick()
-			w.scheduleExpiry()
-			w.storeOps++
-			return ev
+			r.Deadline, back = w.clock.Now, 0
+			w.clock.After(0, arrive)
 		}
-		answer := func(ev ha.Event) {
-			at := w.clock.Now.Add(back)
-			if fate != memory.Served && fate != memory.Refused && r.Deadline.After(at) {
-				at = r.Deadline
-				a.hungRequest.id, a.hungRequest.end = r.ID, func() { w.clock.After(0, func() { a.deliver(ev) }) }
+	}
+}
+
+// answerRequest lets the store treat a request as its fate says. The reply takes the time back.
+func (w *World) answerRequest(a *agent, r ha.Request, fate memory.Fate, back time.Duration) {
+	r = w.refreshPreconditions(r)
+	once := func(r ha.Request) ha.Event {
+		if fate == memory.Served && (a.n.storeCut || w.storeDown) {
+			fate = memory.RequestLost
+		}
+		a.serveReader()
+		first := true
+		a.backend.Inject(func(op memory.Op) memory.Fate {
+			if fate == memory.ReplyLost && !first && w.rng.IntN(2) == 0 {
+				return memory.Served
 			}
-			w.clock.At(at, func() { a.deliver(ev) })
+			first = false
+			if fate == memory.Served && w.clock.Now.Before(a.n.deposedReplyUntil) {
+				return w.applyRefusal(op, memory.Deposed)
+			}
+			return w.applyRefusal(op, fate)
+		})
+		ev := w.stripTanistFields(a, w.serveFromCache(a, w.serve(a, r)))
+		a.noteRead(ev)
+		w.noteHolder(a, r)
+		w.checkRelease(a, ev)
+		w.recordRelease(a, ev)
+		w.checkSyncKeyRestored(a, ev)
+		w.isolateAfterRelease(a.n, ev)
+		w.store.Tick()
+		w.scheduleExpiry()
+		w.storeOps++
+		return ev
+	}
+	answer := func(ev ha.Event) {
+		at := w.clock.Now.Add(back)
+		if fate != memory.Served && fate != memory.Refused && r.Deadline.After(at) {
+			at = r.Deadline
+			a.hungRequest.id, a.hungRequest.end = r.ID, func() { w.clock.After(0, func() { a.deliver(ev) }) }
 		}
-		if w.needsSessionProof(r) {
-			w.extendSession(a, r, once, answer)
-			return
-		}
-		answer(once(r))
-	})
+		w.clock.At(at, func() { a.deliver(ev) })
+	}
+	if w.needsSessionProof(r) {
+		w.extendSession(a, r, once, answer)
+		return
+	}
+	answer(once(r))
 }
 
 // serve is the store's side of a request.

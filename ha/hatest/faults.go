@@ -334,9 +334,7 @@ func (w *World) endSession() {
 			cannotNotice := func(n *node) bool {
 				// a namesake may hold the key
 				leads := n.name == c.Leader.Name || n.memberName == c.Leader.Name && n.server.PID() != 0
-				// A real agent cancels a late request, but the simulator delivers it in any case.
-				isHeldUp := w.clock.Now.Before(laterOf(n.pausedUntil, n.lateRequestUntil))
-				return leads && (n.agent == nil || n.storeCut || isHeldUp)
+				return leads && (n.agent == nil || n.storeCut || w.clock.Now.Before(n.pausedUntil))
 			}
 			if slices.ContainsFunc(w.nodes, cannotNotice) || w.isLossy || w.storeDown || w.storeRefuses {
 				w.exempt(exemptEndedSession)

@@ -64,8 +64,6 @@ type node struct {
 	site          string         // where the host is; may be empty
 	isSiteHidden  bool           // its file has no site
 
-	lateRequestUntil time.Time // when its last delayed request reaches the store
-
 	election       election
 	namedUntil     time.Time     // a failover by an operator lets it lose rows until then
 	cloneEndedAt   time.Time     // the end of its last clone

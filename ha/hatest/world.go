@@ -274,9 +274,7 @@ func (w *World) drawRequestOutcome(n *node) (memory.Fate, time.Duration) {
 		case 1:
 			return memory.ReplyLost, delay
 		case 2:
-			delay = w.randDuration(0, 4*time.Second)
-			n.lateRequestUntil = w.clock.Now.Add(delay)
-			return memory.Served, delay
+			return memory.Served, w.randDuration(0, 4*time.Second)
 		case 3:
 			return memory.Refused, delay
 		}
