@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -13,8 +14,7 @@ import (
 // IsProofRenewed reports whether a successor has renewed the proof, and no member has acquired the
 // leader key since. Patroni reserves no timeline, but writes its name to /sync before a promotion.
 func (v *View) IsProofRenewed() bool {
-	c := &v.Store.Cluster
-	return c.Status.UnusedReservation != 0 && c.Status.UnusedReservation == c.Reserved.Version && v.statusMatchesSync()
+	return takeover.IsReservationUnused(v.Store.Cluster) && v.statusMatchesSync()
 }
 
 // statusMatchesSync reports whether /status and /sync are those of the same synchronous leader.

@@ -25,7 +25,7 @@ func LastLeader(c dcs.Cluster) string {
 		event = c.Events[n-1]
 	}
 	switch status, reserved := c.Status, c.Reserved.Timeline; {
-	case status.Leader != "" && (status.Timeline == reserved && reserved > line.Timeline || isReservationUnused(c)):
+	case status.Leader != "" && (status.Timeline == reserved && reserved > line.Timeline || IsReservationUnused(c)):
 		return status.Leader
 	case event.Timeline > line.Timeline && (line.Leader == "" || event.Timeline >= reserved):
 		return event.Leader
@@ -38,11 +38,11 @@ func LastLeader(c dcs.Cluster) string {
 func HasUnnamedLeader(c dcs.Cluster) bool {
 	hasEvent := len(c.Events) > 0 && c.Events[len(c.Events)-1].Timeline >= c.Reserved.Timeline
 	return c.Leader == nil && c.Status.Leader != "" && c.Status.Timeline < c.Reserved.Timeline &&
-		!hasEvent && !isReservationUnused(c)
+		!hasEvent && !IsReservationUnused(c)
 }
 
-// isReservationUnused reports whether the last holder of the leader key has released it unpromoted.
-func isReservationUnused(c dcs.Cluster) bool {
+// IsReservationUnused reports whether the last holder of the leader key has released it unpromoted.
+func IsReservationUnused(c dcs.Cluster) bool {
 	return c.Status.UnusedReservation != 0 && c.Status.UnusedReservation == c.Reserved.Version
 }
 
