@@ -94,21 +94,21 @@ func whyReplaced(v *View) string {
 // positionInHistory is how far /history shows that this member's WAL has reached. It has begun the
 // timeline to which it was promoted. If the timeline of its stopped primary has ended, the next
 // leader got that WAL from here.
+//
+// WAL beyond the promotion is not from before it. The member then has the line from a predecessor,
+// or its cluster was demoted and has returned to the timeline of its source.
 func positionInHistory(v *View) (end postgres.Position) {
-	o, lines := &v.Local.Obs, v.Store.Cluster.History
+	o := &v.Local.Obs
 	if v.SystemID() != v.LocalSystemID() {
 		return end
 	}
-	for i, h := range lines {
-		ended, next := postgres.Timeline(h.Timeline), postgres.Timeline(h.Timeline+1)
-		if i+1 < len(lines) { // numbers may have been skipped
-			next = postgres.Timeline(lines[i+1].Timeline)
-		}
+	for _, h := range v.Store.Cluster.History {
+		ended, at := postgres.Timeline(h.Timeline), postgres.LSN(h.LSN)
 		switch {
-		case h.Leader == v.Self.Name:
-			end = later(end, postgres.Position{Timeline: next, LSN: postgres.LSN(h.LSN)})
+		case h.Leader == v.Self.Name && o.Stored.LSN <= at:
+			end = later(end, postgres.Position{Timeline: ended + 1, LSN: at})
 		case !o.Standby && ended == o.Stored.Timeline:
-			end = later(end, postgres.Position{Timeline: ended, LSN: postgres.LSN(h.LSN)})
+			end = later(end, postgres.Position{Timeline: ended, LSN: at})
 		}
 	}
 	return end

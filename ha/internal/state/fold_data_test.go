@@ -64,6 +64,9 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 	noKey := func(v *View) { v.Store.Cluster.Members = nil }
 	crashes := func(v *View) { v.Local = crashedPrimary().Local }
 	history := func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: 2, LSN: 101}} }
+	lines := func(all ...dcs.HistoryLine) step { return func(v *View) { v.Store.Cluster.History = all } }
+	drill := lines(dcs.HistoryLine{Timeline: 2, LSN: 50, Leader: "a"})
+	keptName := lines(dcs.HistoryLine{Timeline: 1, LSN: 100, Leader: "a"}, dcs.HistoryLine{Timeline: 3, LSN: 900})
 	promoted := func(name string, from uint32) step {
 		return func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: from, LSN: 100, Leader: name}} }
 	}
@@ -95,6 +98,8 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 		"the next leader got more of our timeline": {[]step{history}, true},
 		"a standby merely lags":                    {[]step{history, standby}, false},
 		"a standby from before our promotion":      {[]step{promoted("a", 2), standby}, true},
+		"a standby of a cluster that was demoted":  {[]step{drill, standby}, false},
+		"a successor has kept our line":            {[]step{keptName, standby}, false},
 		"a standby on our own timeline":            {[]step{promoted("a", 1), standby}, false},
 		"a standby from before the promotion of b": {[]step{promoted("b", 2), standby}, false},
 		"a member has more of our timeline":        {[]step{answer(system, at(2, 101))}, true},
