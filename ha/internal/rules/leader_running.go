@@ -253,7 +253,9 @@ func primaryHistory(v *state.View) (switches postgres.History, known bool) {
 	case !v.IsPrimary() || o.Control == nil:
 		return nil, false
 	case o.Target != nil && o.Target.Timeline == o.Control.MinRecoveryTimeline:
-		return o.Target.History, len(o.Target.History) > 0
+		// An observation reads the files first, so a promotion may have ended before its query.
+		isOutdated := o.SQL != nil && o.SQL.Timeline > o.Target.Timeline
+		return o.Target.History, len(o.Target.History) > 0 && !isOutdated
 	default:
 		return o.History, !needsPromotionCheckpoint(v)
 	}
