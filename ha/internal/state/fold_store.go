@@ -339,8 +339,7 @@ func foldOwnMemberKey(now time.Time, v *View) {
 	if v.Session.ID == "" || m != nil && m.Meta.Session == v.Session.ID {
 		return
 	}
-	isNamesake := m != nil && m.Data.APIURL != v.Self.APIURL
-	if !isNamesake || v.HoldsKey() || now.Sub(v.Store.MemberAt) >= namesakeRewriteInterval {
+	if m == nil || v.HoldsKey() || now.Sub(v.Store.MemberAt) >= namesakeRewriteInterval {
 		v.Store.MemberAt = time.Time{}
 	}
 }

@@ -10,21 +10,20 @@ import (
 func TestAStandbyDoesNotFightForItsMemberKey(t *testing.T) {
 	published := time.Unix(1000, 0)
 	for _, c := range []struct {
-		name         string
-		session, url string // of the member key; empty if there is none
-		after        time.Duration
-		rewrites     bool
+		name     string
+		session  string // of the member key; empty if there is none
+		after    time.Duration
+		rewrites bool
 	}{
-		{"the key is ours", "ours", "here", time.Minute, false},
-		{"the key was deleted", "", "", time.Millisecond, true},
-		{"our previous run has left it", "earlier", "here", time.Millisecond, true},
-		{"another agent has overwritten it at once", "theirs", "there", time.Millisecond, false},
-		{"its key is still there later", "theirs", "there", namesakeRewriteInterval, true},
+		{"the key is ours", "ours", time.Minute, false},
+		{"the key was deleted", "", time.Millisecond, true},
+		{"another agent has overwritten it at once", "theirs", time.Millisecond, false},
+		{"its key is still there later", "theirs", namesakeRewriteInterval, true},
 	} {
 		v := &View{}
-		v.Self.Name, v.Self.APIURL, v.Session.ID, v.Store.MemberAt = "a", "here", "ours", published
+		v.Self.Name, v.Session.ID, v.Store.MemberAt = "a", "ours", published
 		if c.session != "" {
-			m := dcs.Member{Name: "a", Meta: dcs.Meta{Session: c.session}, Data: dcs.MemberData{APIURL: c.url}}
+			m := dcs.Member{Name: "a", Meta: dcs.Meta{Session: c.session}}
 			v.Store.Cluster.Members = []dcs.Member{m}
 		}
 		if foldOwnMemberKey(published.Add(c.after), v); v.Store.MemberAt.IsZero() != c.rewrites {
