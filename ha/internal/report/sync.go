@@ -16,7 +16,7 @@ const BlockedCommitsGrace = 5 * time.Second
 
 // CommitsBlocked says why commits hang. It is empty if they do not.
 func CommitsBlocked(v *state.View) string {
-	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
+	if v.CommitsBlocked.IsZero() || !v.IsRunning() || v.Local.Sent.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
 		return ""
 	}
 	if names := v.AwaitedReplays(); len(names) > 0 {

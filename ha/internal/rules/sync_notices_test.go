@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 func TestBlockedCommitsAreReported(t *testing.T) {
@@ -45,6 +46,11 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			p.run(report.BlockedCommitsGrace / 2)
 			reported(false)
 			p.run(report.BlockedCommitsGrace)
+			reported(true)
+			slow := postgres.Observation{Postmaster: p.v.Local.Obs.Postmaster, SQLError: "no answer yet"}
+			p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: slow})
+			reported(true)
+			p.run(time.Second)
 			reported(true)
 			p.disconnect("b")
 			p.connect("b")

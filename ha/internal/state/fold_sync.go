@@ -241,12 +241,16 @@ func keepProgressOfLostMembers(v *View, former map[string]StandbyProgress, sende
 	}
 }
 
+// slowAnswerLimit is how long a finding about commits outlasts the last answer of the server.
+const slowAnswerLimit = 5 * time.Second
+
 // foldCommitsBlocked records since when the primary cannot acknowledge commits. Outside synchronous
 // mode the list is the user's, whose sessions may not use it: there a commit has to be seen
-// waiting.
+// waiting. A slow answer of the server does not show that commits have returned.
 func foldCommitsBlocked(v *View) {
 	o := &v.Local.Obs
-	switch {
+	switch silent := v.Local.Silent; {
+	case !silent.IsZero() && !o.Held && !o.Standby && v.Local.At.Sub(silent) < slowAnswerLimit:
 	case !v.IsPrimary() || o.Held:
 		v.CommitsBlocked = time.Time{}
 	case o.SQL == nil:
