@@ -2,10 +2,12 @@ package instance
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
@@ -16,8 +18,9 @@ import (
 // primary meanwhile. This file ends those waits, and leaves a replay that advances alone.
 
 const (
-	stallSampleAfter    = 250 * time.Millisecond // most promotions are over by then
-	restoreWarningDelay = 3 * time.Second        // then the log names the restore_command
+	stallSampleAfter       = 250 * time.Millisecond // most promotions are over by then
+	restoreWarningDelay    = 3 * time.Second        // then the log names the restore_command
+	standstillWarningDelay = 10 * time.Second       // then the task's text names the startup process
 )
 
 // promotionWaitsSQL is true while the startup process waits for another process. A promotion ends a
@@ -36,6 +39,10 @@ type promotionWatch struct {
 	reportedCommand int  // the shell of the restore_command that the task's text names; 0 for none
 	skipsArchive    bool // for the rest of this promotion
 
+	replayed             string    // the last known position of the replay
+	replayedAt           time.Time // when it was first seen
+	isStandstillReported bool
+
 	replay replayWatch
 }
 
@@ -48,10 +55,34 @@ func (w *promotionWatch) check(ctx context.Context, now time.Time) error {
 		w.endSlotSync()
 	}
 	if w.checkRestoreCommand() {
-		w.replay.stalledAt = ""
+		w.replay.stalledAt, w.replayed = "", ""
 		return nil
 	}
+	w.reportStandstill(ctx, now)
 	return w.replay.check(ctx, now)
+}
+
+// reportStandstill names a startup process whose replay does not move. Only an operator can tell
+// whether it hangs, because one record or the end of the recovery may take long.
+func (w *promotionWatch) reportStandstill(ctx context.Context, now time.Time) {
+	rows := w.replay.query(ctx, "SELECT pg_last_wal_replay_lsn()")
+	if len(rows) == 0 {
+		return
+	}
+	switch at := (&sqlresult.Row{Cols: rows[0]}).Text(); {
+	case at != w.replayed:
+		if w.isStandstillReported {
+			w.phase(postgres.Phase{Name: postgres.PhaseProgress})
+		}
+		w.replayed, w.replayedAt, w.isStandstillReported = at, now, false
+	case !w.isStandstillReported && now.Sub(w.replayedAt) >= standstillWarningDelay:
+		w.isStandstillReported = true
+		text := fmt.Sprintf("the replay stands still at %s; if the startup process %s does no work, "+
+			"run: pg_ctl stop -m immediate -D %s", at,
+			proc.Describe([]int{startupProcess(w.r, w.i.conf.ClusterName())}), w.i.cfg.DataDir)
+		w.i.log.Warn("the promotion is delayed: "+text, "event", "replay-stands-still")
+		w.phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
+	}
 }
 
 // endSlotSync ends the slot sync worker, which the promotion would end anyway. In some releases of

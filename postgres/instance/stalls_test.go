@@ -59,6 +59,24 @@ func (n *node) promoteOrKill(t postgres.Task) error {
 	return err
 }
 
+// The agent takes no action here. The test follows the remedy, which must end the promotion.
+func TestPromotionNamesAStartupProcessThatHangs(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := a.newStandby("b")
+	pid := b.freeze("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")
+	defer time.AfterFunc(testTimeout, func() { _ = b.Kill("the test") }).Stop() // a promotion cannot be cancelled
+	var text string
+	_, err := b.Run(t.Context(), postgres.Task{Kind: postgres.TaskPromote}, func(p postgres.Phase) {
+		if _, remedy, isNamed := strings.Cut(p.Text, "run: pg_ctl "); isNamed {
+			text = p.Text
+			b.tool("pg_ctl", append(strings.Fields(remedy), "--no-wait")...)
+		}
+	})
+	if err == nil || !strings.Contains(text, fmt.Sprint(pid, " (state T)")) {
+		t.Errorf("the promotion said %q, and ended with %v", text, err)
+	}
+}
+
 //evidence:c15
 func TestStopWithABackendThatDoesNotEnd(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))

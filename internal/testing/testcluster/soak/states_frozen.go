@@ -51,10 +51,10 @@ func frozenStates() []state {
 		}},
 		frozen("standby-checkpointer", onStandby, "checkpointer", expectation{}),
 		frozen("wal-receiver", onStandby, "walreceiver", expectation{lacksStandby: lostHosts, mayRefuse: true}),
-		// The standby still confirms commits, and so it may be the only member that has them all.
+		// The standby still receives all WAL, and so it may be chosen. Its promotion then waits for an
+		// operator (safety 15).
 		frozen("startup", onStandby, "startup", expectation{
-			strictNeedsRepair: []string{lostPrimary}, mayRefuse: true, isHidden: true,
-			delays: map[string]time.Duration{lostPrimary: stalledStop, switchover: stalledStop},
+			needsRepair: []string{lostPrimary, switchover}, mayRefuse: true, isHidden: true,
 		}),
 	}
 }
