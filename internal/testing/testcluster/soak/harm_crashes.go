@@ -48,7 +48,9 @@ var largeRecord = work{entry: entry{name: "large-record"}, run: func(s *scene, c
 func (s *scene) cutRecord(ctx context.Context, size int) error {
 	record := splitRecord(size)(s.cluster, s.primary)
 	begin := executing(s.primary, "select pg_switch_wal()", "select pg_logical_emit_message(true, 'first', '')")
-	if err := s.excusing(begin, record.enter, record.holds)(ctx); err != nil {
+	// Any other record, such as one of the background writer, can make the server flush the rest.
+	enter := s.awaiting("a split record", sequence(begin, record.enter, record.holds))
+	if err := s.excusing(enter)(ctx); err != nil {
 		return err
 	}
 	close(s.isUnderWay)
