@@ -70,9 +70,11 @@ func (s *scene) rebootLastStandby(ctx context.Context) error {
 	return s.withNoSync(ctx, s.staying, func(ctx context.Context) error { return s.withSlowAnswers(ctx, reboot) })
 }
 
-// withNoSync runs do while m may not be a synchronous standby.
+// withNoSync runs do while m may not be a synchronous standby. The leader may read that tag only in
+// its next loop.
 func (c *cluster) withNoSync(ctx context.Context, m *member, do step) error {
-	return runSteps(ctx, c.reconfigure(m, "tags.nosync", true), do, c.catchUp, c.reconfigure(m, "tags.nosync", false))
+	return runSteps(ctx, c.reconfigure(m, "tags.nosync", true), c.letPass(c.ttl/3), do, c.catchUp,
+		c.reconfigure(m, "tags.nosync", false))
 }
 
 // reconfigure changes a key of the member's file. nil removes it.
