@@ -20,9 +20,15 @@ import (
 type rareRule struct {
 	id           ha.RuleID
 	history      history
-	outage       time.Duration // the limit of its cell
+	outage       ruleOutage // the limit of its cell
 	surroundings []string
 	whyNoCell    string
+}
+
+// ruleOutage counts ttls, because the ttl depends on the store.
+type ruleOutage struct {
+	ttls    int
+	besides time.Duration
 }
 
 // history leads to a rule, and back to a whole cluster. It may wait for the rule by calling fired.
@@ -31,12 +37,14 @@ type history func(c *cluster, ctx context.Context, fired step) error
 func rareRules() []rareRule { return slices.Concat(rulesWithCells(), rulesWithoutCells()) }
 
 func rulesWithCells() []rareRule {
-	const (
-		none     = hiccup
-		handover = hiccup + standbyChange
-		failover = handover + generatedTTL
+	var (
+		none     = ruleOutage{0, hiccup}
+		handover = ruleOutage{0, hiccup + standbyChange}
+		failover = ruleOutage{1, handover.besides}
+		// The first successor keeps the leader key in vain.
+		secondFailover = ruleOutage{2, handover.besides}
 	)
-	by := func(id ha.RuleID, h history, outage time.Duration, surroundings ...string) rareRule {
+	by := func(id ha.RuleID, h history, outage ruleOutage, surroundings ...string) rareRule {
 		return rareRule{id: id, history: h, outage: outage, surroundings: surroundings}
 	}
 	return []rareRule{
@@ -57,7 +65,7 @@ func rulesWithCells() []rareRule {
 		by("pulse.switch-wal", inScene(largeRecord, primaryLost), failover),
 		by("follow.unfinished-record", inScene(hugeRecord, primaryLost), failover),
 		by("vacant.starved", (*cluster).failOverToStarved, failover),
-		by("busy.hung", (*cluster).hangInPromotion, failover+generatedTTL),
+		by("busy.hung", (*cluster).hangInPromotion, secondFailover),
 		by("vacant.stopped-first", (*cluster).bootStandbysFirst, failover, embeddedEtcd),
 		by("busy.sync", (*cluster).loseStandbyBeforeStop, failover, strictMode),
 		by("sync.prompt", lastStandby(fault.HostCut), handover, strictMode),
@@ -66,7 +74,7 @@ func rulesWithCells() []rareRule {
 		by("follow.archive-slow", (*cluster).switchOverWithSlowArchive, failover, strictMode),
 		by("follow.replay-blocked", (*cluster).failOverBehindReports, failover, strictMode),
 		by("leader.catalog-locked", inScene(vacuumCatalog, lastStandbyAway), failover, strictMode),
-		by("vacant.reload-ignored", (*cluster).failOverToTypos, failover+generatedTTL, strictMode),
+		by("vacant.reload-ignored", (*cluster).failOverToTypos, secondFailover, strictMode),
 	}
 }
 
@@ -107,7 +115,7 @@ func ruleCells() (cells []cell) {
 				}
 				return errors.New("it has not fired")
 			})
-			c.limitOutage(r.outage)
+			c.limitOutage(time.Duration(r.outage.ttls)*c.ttl + r.outage.besides)
 			return runSteps(ctx, c.catchUp, func(ctx context.Context) error { return r.history(c, ctx, fired) }, fired)
 		}
 		cells = append(cells, quietCell("rule/"+string(r.id), play, r.surroundings...))
