@@ -54,7 +54,8 @@ func storeCells() (cells []cell) {
 		{"standby-cut", all, keepingPrimary(cutting((*cluster).anyStandby))},
 		{"session-ended", all, (*cluster).endLeaderSession},
 		{"quota", []string{embeddedEtcd, externalEtcd}, keepingPrimary((*cluster).raiseQuotaAlarm)},
-		{"wiped", external, keepingSettings(keepingPrimary((*cluster).wipeStore))},
+		{"wiped", []string{externalEtcd, zooKeeper}, keepingSettings(keepingPrimary((*cluster).wipeStore))},
+		{"wiped", []string{consul}, keepingSettings((*cluster).wipeConsul)},
 		{"wiped", embedded, keepingSettings((*cluster).wipeEmbeddedEtcd)},
 		{"restored", external, (*cluster).restoreStore}, // the guide forbids it for the embedded etcd
 	}
@@ -319,6 +320,13 @@ func (c *cluster) wipeStore(ctx context.Context) error {
 		steps = append(steps, c.requirePasswords)
 	}
 	return runSteps(ctx, append(steps, c.outlastKeys)...)
+}
+
+// wipeConsul allows a demotion. An empty Consul opens no session until its agent has registered its
+// node again, which can outlast the leader lease.
+func (c *cluster) wipeConsul(ctx context.Context) error {
+	c.limitOutage(c.ttl + takeoverTime)
+	return c.wipeStore(ctx)
 }
 
 // wipeEmbeddedEtcd expects the agents to wait for etcd recover, and list to name that command.
