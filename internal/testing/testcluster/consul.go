@@ -3,6 +3,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -75,6 +76,20 @@ func (s *Consul) Leader(ctx context.Context) (int, error) {
 		return 0, fmt.Errorf("the leader of Consul is %s, none of %v", raw, s.raftAddresses)
 	}
 	return i, nil
+}
+
+// CheckVoters fails unless each server votes. Autopilot removes a server that was away, and gives
+// its vote back only some time after its return.
+func (s *Consul) CheckVoters(ctx context.Context) error {
+	var voters []string
+	raw, err := s.request(ctx, http.MethodGet, "/v1/status/peers", "")
+	if err := cmp.Or(err, json.Unmarshal(raw, &voters)); err != nil {
+		return fmt.Errorf("list Consul's voters: %w", err)
+	}
+	if len(voters) < len(s.raftAddresses) {
+		return fmt.Errorf("of Consul's servers %v, only %v vote", s.raftAddresses, voters)
+	}
+	return nil
 }
 
 // Get implements Store.

@@ -72,9 +72,17 @@ func storeCells() (cells []cell) {
 // onSettledStore begins and ends a cell with a primary that holds its key, and needs no failsafe.
 func onSettledStore(play action) action {
 	return func(c *cluster, ctx context.Context) error {
-		return runSteps(ctx, c.connectToStore, c.awaitLeaderKey,
+		return runSteps(ctx, c.connectToStore, c.awaitVoters, c.awaitLeaderKey,
 			func(ctx context.Context) error { return play(c, ctx) }, c.awaitLeaderKey)
 	}
+}
+
+// awaitVoters keeps the fault of the last cell from adding to that of the next one.
+func (c *cluster) awaitVoters(ctx context.Context) error {
+	if store, isConsul := c.Store.(*testcluster.Consul); isConsul {
+		return c.Await(ctx, "all servers of Consul to vote", store.CheckVoters)
+	}
+	return nil
 }
 
 func (c *cluster) awaitLeaderKey(ctx context.Context) error {
