@@ -32,6 +32,7 @@ const (
 func storeCells() (cells []cell) {
 	embedded, external := []string{embeddedEtcd}, []string{externalEtcd, consul, zooKeeper}
 	all := slices.Concat(embedded, external)
+	freezeAll := onServers((*cluster).serversFrozen, allServers...)
 	faults := []struct {
 		name   string
 		stores []string
@@ -44,7 +45,8 @@ func storeCells() (cells []cell) {
 		{"leader-lost-with-primary", external, (*cluster).loseBothLeaders},
 		{"majority-lost", all, keepingPrimary(onServers((*cluster).serversLost, 0, 1))},
 		{"majority-lost-no-failsafe", all, withoutFailsafe((*cluster).waitForStoreMajority)},
-		{"all-frozen", all, keepingPrimary(onServers((*cluster).serversFrozen, allServers...))},
+		{"all-frozen", without(all, []string{consul}), keepingPrimary(freezeAll)},
+		{"all-frozen", []string{consul}, restartingPrimary(freezeAll)},
 		{"brief-freeze-no-failsafe", all, withoutFailsafe(keepingPrimary((*cluster).freezeStoreBriefly))},
 		{"slow-restart", all, keepingPrimary(onServers((*cluster).serversLost, allServers...))},
 		{"quick-restart", all, keepingPrimary((*cluster).restartStore)},
@@ -55,7 +57,7 @@ func storeCells() (cells []cell) {
 		{"session-ended", all, (*cluster).endLeaderSession},
 		{"quota", []string{embeddedEtcd, externalEtcd}, keepingPrimary((*cluster).raiseQuotaAlarm)},
 		{"wiped", []string{externalEtcd, zooKeeper}, keepingSettings(keepingPrimary((*cluster).wipeStore))},
-		{"wiped", []string{consul}, keepingSettings((*cluster).wipeConsul)},
+		{"wiped", []string{consul}, keepingSettings(restartingPrimary((*cluster).wipeStore))},
 		{"wiped", embedded, keepingSettings((*cluster).wipeEmbeddedEtcd)},
 		{"restored", external, (*cluster).restoreStore}, // the guide forbids it for the embedded etcd
 	}
@@ -121,6 +123,14 @@ func keepingPrimary(play action) action {
 			return fmt.Errorf("the primary %s was stopped, although the manual says that it keeps running", m.Name)
 		}
 		return nil
+	}
+}
+
+// restartingPrimary is for a fault that may cost the primary its lease, and so a new election.
+func restartingPrimary(play action) action {
+	return func(c *cluster, ctx context.Context) error {
+		c.limitOutage(c.ttl + takeoverTime)
+		return play(c, ctx)
 	}
 }
 
@@ -328,13 +338,6 @@ func (c *cluster) wipeStore(ctx context.Context) error {
 		steps = append(steps, c.requirePasswords)
 	}
 	return runSteps(ctx, append(steps, c.outlastKeys)...)
-}
-
-// wipeConsul allows a demotion. An empty Consul opens no session until its agent has registered its
-// node again, which can outlast the leader lease.
-func (c *cluster) wipeConsul(ctx context.Context) error {
-	c.limitOutage(c.ttl + takeoverTime)
-	return c.wipeStore(ctx)
 }
 
 // wipeEmbeddedEtcd expects the agents to wait for etcd recover, and list to name that command.
