@@ -43,6 +43,8 @@ func rulesWithCells() []rareRule {
 		failover = ruleOutage{1, handover.besides}
 		// The first successor keeps the leader key in vain.
 		secondFailover = ruleOutage{2, handover.besides}
+		// A standby terminates its queries only when commits have been blocked for 5 s.
+		blockedFailover = ruleOutage{1, handover.besides + 5*time.Second}
 	)
 	by := func(id ha.RuleID, h history, outage ruleOutage, surroundings ...string) rareRule {
 		return rareRule{id: id, history: h, outage: outage, surroundings: surroundings}
@@ -72,7 +74,7 @@ func rulesWithCells() []rareRule {
 		by("follow.reconnect", lastStandby(fault.HostCut), handover, strictMode),
 		by("sync.old-sender", lastStandby(fault.PowerCut), failover, strictMode),
 		by("follow.archive-slow", (*cluster).switchOverWithSlowArchive, failover, strictMode),
-		by("follow.replay-blocked", (*cluster).failOverBehindReports, failover, strictMode),
+		by("follow.replay-blocked", (*cluster).failOverBehindReports, blockedFailover, strictMode),
 		by("leader.catalog-locked", inScene(vacuumCatalog, lastStandbyAway), failover, strictMode),
 		by("vacant.reload-ignored", (*cluster).failOverToTypos, secondFailover, strictMode),
 	}
