@@ -7,6 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // unreachableRemedy replaces the advice for a store that is only slow.
@@ -60,8 +61,12 @@ func checkGuard(st *ha.Status) Check {
 	if !st.Member.TanistUnfenced && !st.FenceDown {
 		return check.judged(st.Fence)
 	}
-	return check.judged("", finding.Newf(finding.Unfenced, st.Name,
-		"nothing would stop the server of %s if its agent died while it is the leader: %s", st.Name, st.Fence))
+	f := finding.Newf(finding.Unfenced, st.Name,
+		"nothing would stop the server of %s if its agent died while it is the leader: %s", st.Name, st.Fence)
+	if _, hint := hinted.Split(st.Fence); hint == "" && !st.Member.TanistUnfenced {
+		f.Remedy = "look for the cause in the log of that agent, correct it, and restart the agent"
+	}
+	return check.judged("", f)
 }
 
 // checkWatchdog goes by what the node has seen: to open the device would start it.
