@@ -23,8 +23,8 @@ func recoveryStates() []state {
 	return []state{
 		{name: "split-record", hold: splitRecord(700 << 10), expectation: restartsStandbys,
 			isBrief: true, isIdle: true},
-		{name: "split-across-segments", hold: splitRecord(18 << 20), expectation: restartsStandbys,
-			isBrief: true, isIdle: true},
+		{name: "split-across-segments", hold: splitHugeRecord, isBrief: true, isIdle: true,
+			expectation: expectation{delays: restartsStandbys.delays, needsRepair: []string{blackout}}},
 		{name: "prepared-lock", hold: prepareLock},
 		{name: "many-savepoints", hold: transactionWith(savepoints)},
 		{name: "base-backup", hold: beginBaseBackup},
@@ -69,6 +69,21 @@ func splitRecord(size int) func(*cluster, *member) held {
 		h.afterEvent = h.leave
 		return h
 	}
+}
+
+// splitHugeRecord exceeds maximum_lag_on_failover. The leader may have published a position within
+// that record, which no member has after a blackout. The repair is the failover that they name.
+func splitHugeRecord(c *cluster, m *member) held {
+	h := splitRecord(18<<20)(c, m)
+	h.leave = sequence(h.leave, func(ctx context.Context) error {
+		err := c.checkLeader(ctx)
+		if err != nil && strings.Contains(m.Log(), "rule=vacant.lagging") {
+			c.round.count("remedy for vacant.lagging")
+			return c.ctlOnce("failover", "--candidate", m.Name, "--force")(ctx)
+		}
+		return err
+	})
+	return h
 }
 
 // prepareLock is a lock that outlives every restart, and that the standbys hold too.
