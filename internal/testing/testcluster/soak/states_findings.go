@@ -38,6 +38,7 @@ func findingStates() []state {
 		{name: "archive-fails", hold: breakArchive(repositoryFails, "last_failed_time > last_archived_time")},
 		// restore_command hangs too. The agent ends it only where that can lose no commit.
 		{name: "archive-hangs", hold: breakArchive(named(repositoryFaults(), repositoryHangs).build, archiverIsStuck),
+			noticedAfter: time.Minute + usualNotice, // until then the archive may only be slow
 			expectation: expectation{
 				needsRepair: []string{blackout}, asyncNeedsRepair: []string{lostPrimary},
 				delays: everyEvent(15 * time.Second),
