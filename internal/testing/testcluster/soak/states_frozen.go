@@ -33,8 +33,8 @@ func frozenStates() []state {
 		frozen("autovacuum-launcher", onPrimary, "autovacuum launcher", holdsUpStop),
 		frozen("archiver", onPrimary, "archiver", holdsUpStop),
 		{name: "frozen-backend", hold: freezeBackend, expectation: holdsUpStop},
-		// /sync names a new standby only when each WAL sender uses the new list. PostgreSQL may also
-		// keep preferring the frozen sender, depending on which one has connected first.
+		// /sync names a new standby only when each WAL sender uses the new list. PostgreSQL may
+		// also keep preferring the frozen sender, depending on which one has connected first.
 		{name: "frozen-wal-sender", place: onStandby, hold: freezeSenderOf, expectation: expectation{
 			lacksStandby: []string{lostStandby}, strictNeedsRepair: []string{lostPrimary, switchover, agentRestart},
 			mayRefuse: true, delays: holdsUpStop.delays,
@@ -51,8 +51,8 @@ func frozenStates() []state {
 		}},
 		frozen("standby-checkpointer", onStandby, "checkpointer", expectation{}),
 		frozen("wal-receiver", onStandby, "walreceiver", expectation{lacksStandby: lostHosts, mayRefuse: true}),
-		// The standby still receives all WAL, and so it may be chosen. Its promotion then waits for an
-		// operator (safety 15).
+		// The standby still receives all WAL, and so it may be chosen. Its promotion then waits
+		// for an operator (safety 15).
 		frozen("startup", onStandby, "startup", expectation{
 			needsRepair: []string{lostPrimary, switchover}, mayRefuse: true, isHidden: true,
 		}),
