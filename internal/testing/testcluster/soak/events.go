@@ -109,7 +109,10 @@ func switchOver(c *cluster, m *member, s state, _ held) fault.Fault {
 
 // killAgent leaves the server running, so the agent that the service starts has to take it over.
 // An orderly restart of the service stops the server, as a switchover does.
-func killAgent(_ *cluster, m *member, _ state, _ held) fault.Fault {
+func killAgent(c *cluster, m *member, _ state, _ held) fault.Fault {
+	if !m.Running() { // the state has replaced that primary
+		m = c.Turn.Leader
+	}
 	return fault.Fault{Begin: fault.Do(func() error {
 		if procs.Signal([]int{m.AgentPID()}, procs.Runs(m.Program()), syscall.SIGKILL) == 0 {
 			return fmt.Errorf("the agent of %s does not run", m.Name)
