@@ -200,6 +200,23 @@ func promoteAlone(c *cluster, old *member) held {
 		holds: func(ctx context.Context) error {
 			return expecting(c.Primary(), "select count(*) = 0 from pg_stat_replication")(ctx)
 		},
-		leave: sequence(boot, c.sql(fmt.Sprintf(local, "login"))),
+		leave: sequence(boot, c.onOpenPrimary(fmt.Sprintf(local, "login"))),
+	}
+}
+
+// onOpenPrimary runs a statement although the primary may be closed after a crash, by the remedy
+// of that finding.
+func (c *cluster) onOpenPrimary(statement string) step {
+	setMode := func(mode string) step { return c.tanistctl("edit-config", "--force", "-s", "synchronous_mode="+mode) }
+	return func(ctx context.Context) error {
+		if c.checkLeader(ctx) == nil || !c.Synchronous {
+			return c.sql(statement)(ctx)
+		}
+		list, err := c.Turn.Leader.RunCtl(ctx, "list")
+		if !strings.Contains(list, "synchronous_mode=off") {
+			return errors.Join(errors.New("there is no primary, and list names no way to open one"), err)
+		}
+		c.round.count("remedy for closed-after-crash")
+		return runSteps(ctx, setMode("off"), c.sql(statement), setMode("on"))
 	}
 }
