@@ -20,6 +20,7 @@ import (
 const (
 	stallSampleAfter       = 250 * time.Millisecond // most promotions are over by then
 	restoreWarningDelay    = 3 * time.Second        // then the log names the restore_command
+	standstillSampleAfter  = 5 * time.Second        // until then, no further query delays a promotion
 	standstillWarningDelay = 10 * time.Second       // then the task's text names the startup process
 )
 
@@ -58,7 +59,9 @@ func (w *promotionWatch) check(ctx context.Context, now time.Time) error {
 		w.replay.stalledAt, w.replayed = "", ""
 		return nil
 	}
-	w.reportStandstill(ctx, now)
+	if now.Sub(w.began) >= standstillSampleAfter {
+		w.reportStandstill(ctx, now)
+	}
 	return w.replay.check(ctx, now)
 }
 
