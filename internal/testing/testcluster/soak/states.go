@@ -202,6 +202,14 @@ func (c *cluster) preferForFailover(m *member, isWanted bool) (prefer, undo step
 // usualNotice is two of the agents' loops.
 const usualNotice = 4 * time.Second
 
+// noticeTime adds the longer loops of Consul and ZooKeeper to a time that the manual names.
+func (s state) noticeTime(ttl time.Duration) time.Duration {
+	if s.noticedAfter == 0 {
+		return usualNotice
+	}
+	return s.noticedAfter + ttl - generatedTTL
+}
+
 // enterState returns when the state is proven, and reports whether doctor has promised a failover.
 func (c *cluster) enterState(ctx context.Context, s state, h held) (isPromised bool, err error) {
 	ask := func(ctx context.Context) error {
@@ -215,7 +223,7 @@ func (c *cluster) enterState(ctx context.Context, s state, h held) (isPromised b
 	if s.isBrief {
 		return isPromised, runSteps(ctx, ask, enter)
 	}
-	if err := runSteps(ctx, enter, c.letPass(max(s.noticedAfter, usualNotice)), ask); err != nil {
+	if err := runSteps(ctx, enter, c.letPass(s.noticeTime(c.ttl)), ask); err != nil {
 		return false, err
 	}
 	if err := h.holds(ctx); err != nil {
