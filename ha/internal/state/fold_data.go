@@ -95,8 +95,8 @@ func whyReplaced(v *View) string {
 // timeline to which it was promoted. If the timeline of its stopped primary has ended, the next
 // leader got that WAL from here.
 //
-// WAL beyond the promotion is not from before it. The member then has the line from a predecessor,
-// or its cluster was demoted and has returned to the timeline of its source.
+// A promotion counts only against data whose WAL ends at or before its position. Sound data can go
+// further: after the cluster was demoted, or if a successor on 0.7.0 has kept our name in its line.
 func positionInHistory(v *View) (end postgres.Position) {
 	o := &v.Local.Obs
 	if v.SystemID() != v.LocalSystemID() {

@@ -251,6 +251,7 @@ func foldCommitsBlocked(v *View) {
 	o := &v.Local.Obs
 	switch silent := v.Local.Silent; {
 	case !silent.IsZero() && !o.Held && !o.Standby && v.Local.At.Sub(silent) < slowAnswerLimit:
+		// The last answer still counts.
 	case !v.IsPrimary() || o.Held:
 		v.CommitsBlocked = time.Time{}
 	case o.SQL == nil:
