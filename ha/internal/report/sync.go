@@ -16,7 +16,11 @@ const BlockedCommitsGrace = 5 * time.Second
 
 // CommitsBlocked says why commits hang. It is empty if they do not.
 func CommitsBlocked(v *state.View) string {
-	if v.CommitsBlocked.IsZero() || !v.IsRunning() || v.Local.Sent.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
+	seen := v.Local.Sent
+	if !v.IsPrimary() {
+		seen = v.Local.BeforeSent // a slow answer prolongs the report, but does not begin it
+	}
+	if v.CommitsBlocked.IsZero() || !v.IsRunning() || seen.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
 		return ""
 	}
 	if names := v.AwaitedReplays(); len(names) > 0 {

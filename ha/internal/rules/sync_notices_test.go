@@ -61,6 +61,20 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 	}
 }
 
+// The standby may have returned meanwhile, and the finding can cost its sessions their queries.
+func TestSlowAnswerDoesNotBeginReportOfBlockedCommits(t *testing.T) {
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b")
+	p.run(time.Second)
+	p.disconnect("b")
+	p.run(report.BlockedCommitsGrace / 2)
+	p.now = p.now.Add(report.BlockedCommitsGrace)
+	slow := postgres.Observation{Postmaster: p.v.Local.Obs.Postmaster, SQLError: "no answer yet"}
+	p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: slow})
+	if cause := report.CommitsBlocked(&p.v); cause != "" {
+		t.Errorf("without an answer of the server, the agent reports: %s", cause)
+	}
+}
+
 // PostgreSQL prefers a WAL sender that has not read the new list, if it comes first in its array.
 // The matrix has shown that in state/frozen-wal-sender/agent-restart/strict.
 func TestHungSenderIsReported(t *testing.T) {
