@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
@@ -80,12 +81,20 @@ func (w *promotionWatch) reportStandstill(ctx context.Context, now time.Time) {
 		w.replayed, w.replayedAt, w.isStandstillReported = at, now, false
 	case !w.isStandstillReported && now.Sub(w.replayedAt) >= standstillWarningDelay:
 		w.isStandstillReported = true
-		text := fmt.Sprintf("the replay stands still at %s; if the startup process %s does no work, "+
-			"run: pg_ctl stop -m immediate -D %s", at,
-			proc.Describe([]int{startupProcess(w.r, w.i.conf.ClusterName())}), w.i.cfg.DataDir)
+		text := describeStandstill(at, startupProcess(w.r, w.i.conf.ClusterName()), w.i.cfg.DataDir)
 		w.i.log.Warn("the promotion is delayed: "+text, "event", "replay-stands-still")
 		w.phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 	}
+}
+
+// describeStandstill gets the pid 0 if no process has the title of a startup process.
+func describeStandstill(position string, pid int, dataDir string) string {
+	startup := "the startup process"
+	if pid != 0 {
+		startup += " " + proc.Describe([]int{pid})
+	}
+	return fmt.Sprintf("the replay stands still at %s; if %s does no work, run: pg_ctl stop -m immediate -D %s",
+		position, startup, shellwords.Quote(dataDir))
 }
 
 // endSlotSync ends the slot sync worker, which the promotion would end anyway. In some releases of
