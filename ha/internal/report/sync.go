@@ -23,6 +23,9 @@ func CommitsBlocked(v *state.View) string {
 	if v.CommitsBlocked.IsZero() || !v.IsRunning() || seen.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
 		return ""
 	}
+	if !v.IsPrimary() { // the cause is unknown, and the general hint below may be the wrong one
+		return "commits are blocked, according to the last answer of the server, which is slow now"
+	}
 	if names := v.AwaitedReplays(); len(names) > 0 {
 		return "commits with remote_apply are waiting for WAL replay on " + strings.Join(names, ", ") +
 			" (hint: look there for a long query, a paused replay or recovery_min_apply_delay)"
