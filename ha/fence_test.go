@@ -136,6 +136,17 @@ func TestRefusalOfAFiredGuardEndsWithTheLeadership(t *testing.T) {
 	}
 }
 
+func TestStandbyReportsGuardThatNeverAnswers(t *testing.T) {
+	s := situation(t, "me a\nlocal standby\nleader b", nil)
+	for attempt, want := range []bool{false, false, true} {
+		s.View.Lanes[ha.LaneFence] = ha.Flight{ID: 5, Since: s.Now, Name: "arm fence"}
+		s.View = ha.Fold(s.Now, s.View, ha.FenceArmed{ID: 5, Fault: ha.FenceFaultOf(context.DeadlineExceeded)})
+		if status := ha.StatusAt(s.Now, &s.View); status.FenceDown != want {
+			t.Errorf("after %d timeouts, the fence is %q, and down is %t", attempt+1, status.Fence, status.FenceDown)
+		}
+	}
+}
+
 // The guard that refuses may be an earlier agent's, whose firing this node has not seen.
 func TestStandbyReportsOnlyLastingFenceFailures(t *testing.T) {
 	for err, want := range map[error]bool{

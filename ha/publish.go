@@ -194,12 +194,13 @@ func whyUnapplied(v *state.View) string {
 func missesFence(v *state.View) bool { return v.Fence.Lost != "" && (v.MayWrite() || v.HoldsKey()) }
 
 // hasFenceFailed reports whether the last order failed for a reason that the next one may meet too.
-// A standby gives no orders, so its last failure stays in the view. A guard that was once slow says
-// nothing about its next promotion.
+// A standby gives no orders, so its last failure stays in the view. A guard that was slow says
+// nothing about its next promotion, unless it has answered none of the attempts.
 func hasFenceFailed(v *state.View) bool {
 	f := &v.Fence
 	hasFired := f.Fired > 0 && f.Lost != ""
-	wasSlow := v.Internal.FenceFault == state.FaultUnknown && !v.MayWrite() && !v.HoldsKey()
+	wasSlow := v.Internal.FenceFault == state.FaultUnknown && f.Failures < state.MaxFenceAttempts &&
+		!v.MayWrite() && !v.HoldsKey()
 	return !f.Armed && f.Problem != "" && !hasFired && !wasSlow && v.Internal.FenceFault != state.FaultOutdated
 }
 

@@ -42,7 +42,7 @@ func prePromoteBackoffEnd(now time.Time, v *state.View) time.Time {
 // not be armed. It is zero if there was no recent failure.
 func fenceBackoffEnd(now time.Time, v *state.View) time.Time {
 	end := v.Fence.Failed.Add(v.Settings.LoopWait)
-	if !v.Self.Fenced || v.Fence.Failures < maxFenceAttempts || !v.Before(now, end) {
+	if !v.Self.Fenced || v.Fence.Failures < state.MaxFenceAttempts || !v.Before(now, end) {
 		return time.Time{}
 	}
 	return end
@@ -71,7 +71,7 @@ func Unfitness(now time.Time, v *state.View) (u takeover.Unfitness) {
 	}
 	u = u.WithIf(takeover.PrePromoteRefused, !prePromoteBackoffEnd(now, v).IsZero()).
 		WithIf(takeover.ReloadTimedOut, !reloadBackoffEnd(now, v).IsZero()).
-		WithIf(takeover.GuardFailed, !fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts)
+		WithIf(takeover.GuardFailed, !fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > state.MaxFenceAttempts)
 	for _, r := range v.Unfitness() {
 		u = u.With(takeover.Cause(r.Cause), "")
 	}

@@ -85,6 +85,3 @@ func fenceFiresEarly(v *state.View, o state.FenceOrder) bool {
 	armedFor := v.Fence.Order.Fast
 	return v.Settings.TTL < v.AskedTTL && !armedFor.IsZero() && armedFor.Before(o.Fast)
 }
-
-// maxFenceAttempts is how often arming the fence may fail before the leader key is released.
-const maxFenceAttempts = 3

@@ -282,7 +282,7 @@ func leaderRestoreFails(now time.Time, v *state.View) Verdict {
 // accept writes then, but another node may be able to.
 func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
-	if v.MayWrite() || isFenceArmed(now, v) || f.Failures < maxFenceAttempts || !f.Failed.After(v.Lease.Since) {
+	if v.MayWrite() || isFenceArmed(now, v) || f.Failures < state.MaxFenceAttempts || !f.Failed.After(v.Lease.Since) {
 		return pass("the fence is armed, or can be")
 	}
 	why := "releasing the leader key, because the fence cannot be armed: " + f.Problem

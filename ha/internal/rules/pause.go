@@ -41,7 +41,7 @@ func unlessWorking(check checkFunc) checkFunc {
 func pauseOldFence(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
-	case !v.Self.Fenced || !f.Order.At.IsZero() && f.Failures == 0 || f.Failures >= maxFenceAttempts:
+	case !v.Self.Fenced || !f.Order.At.IsZero() && f.Failures == 0 || f.Failures >= state.MaxFenceAttempts:
 		return pass("this agent has armed a fence itself, or cannot")
 	case !v.MayWrite() && (!v.TookOver || v.Settings.StandbyCluster): // else maybe armed for a promotion
 		return pass("the server cannot accept writes, and was not about to be promoted")

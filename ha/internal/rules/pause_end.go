@@ -17,7 +17,7 @@ func isUnguardedAfterPause(v *state.View) bool {
 
 // awaitsFence reports whether the fence lacks the end of our authority, and may still be armed.
 func awaitsFence(now time.Time, v *state.View) bool {
-	return !isFenceArmed(now, v) && v.Fence.Failures < maxFenceAttempts
+	return !isFenceArmed(now, v) && v.Fence.Failures < state.MaxFenceAttempts
 }
 
 // primaryEndsPause reports whether our server may write, and it is for us to end maintenance mode

@@ -6,6 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+// MaxFenceAttempts is how often arming the fence may fail before the leader key is released.
+const MaxFenceAttempts = 3
+
 // FenceView is the state of the guard, by its acknowledgements.
 type FenceView struct {
 	Armed     bool
