@@ -27,6 +27,7 @@ type RestartOptions struct {
 	// Pending keeps only the members with settings that wait for a restart, however recent the
 	// change. The call fails on a member that cannot confirm whether it has any. Patroni and
 	// releases before 0.4.0 never can: they are judged by their member keys, with a [Warning].
+	// The call also fails on a member that comes back with its previous settings.
 	Pending bool
 	// Below keeps only the members whose PostgreSQL is older than this release, such as "17.6".
 	// A rolling restart stops at a member that is still older afterwards.
@@ -248,5 +249,9 @@ func (c *Cluster) restartOne(ctx context.Context, m dcs.Member, o RestartOptions
 		}
 	}
 	req := restclient.RestartRequest{At: o.At, Below: o.Below, Pending: o.Pending, Timeout: o.Timeout}
-	return result{Done, message + m.Name}, op.Restart(ctx, m.Data.APIURL, req)
+	err := op.Restart(ctx, m.Data.APIURL, req)
+	if err == nil && o.At.IsZero() {
+		err = c.checkFallback(ctx, m, o)
+	}
+	return result{Done, message + m.Name}, err
 }

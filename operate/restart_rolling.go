@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -194,16 +191,6 @@ func (t *rollingRestart) checkSettings(ctx context.Context, m dcs.Member, before
 		return err
 	}
 	return errors.New(why)
-}
-
-// fallbackOf says why a member runs with its previous settings. It is empty if it does not.
-func fallbackOf(s restclient.Status) string {
-	for _, f := range s.TanistFindings {
-		if f.Kind == finding.ConfigNotApplied && strings.HasPrefix(f.Message, inspection.FallbackPrefix) {
-			return f.Message
-		}
-	}
-	return ""
 }
 
 // handOver lets another member take the place of the leader m. It first waits until /sync lists a

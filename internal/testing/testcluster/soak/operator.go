@@ -106,6 +106,9 @@ var (
 	hintedCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --cancel)`)
 )
 
+// hintedReload is the advice of a member that has started with its previous settings.
+const hintedReload = "reload the agent to retry"
+
 // minRepetitions keeps one slow attempt from using up the operator's patience.
 const minRepetitions = 2
 
@@ -127,6 +130,9 @@ func (c *cluster) repeatableAs(first, again step) step {
 			}
 			if hint := hintedCommand.FindStringSubmatch(err.Error()); hint != nil {
 				c.applyRemedy(ctx, "a hint", strings.Fields(hint[1])...)
+			}
+			if strings.Contains(err.Error(), hintedReload) {
+				c.applyRemedy(ctx, "a hint", "reload", c.Scope, "--force")
 			}
 			c.round.count("repetition")
 			if err = again(ctx); err != nil && alreadyDone.MatchString(err.Error()) {
