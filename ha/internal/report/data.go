@@ -98,6 +98,8 @@ func cloneProgress(v *state.View) (kind finding.Kind, text string) {
 		kind, text = finding.CopyRunning, t.Text
 	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
 		kind, text = finding.CopyFailed, keyfindings.CopyFailedPrefix+l.Fault.Text
+	case t == nil && v.NeedsData() && v.Local.Obs.BootstrapPause != "" && v.Store.Cluster.Initialize == nil:
+		kind, text = finding.CopyFailed, keyfindings.CopyFailedPrefix+v.Local.Obs.BootstrapPause
 	}
 	return kind, hinted.Shorten(text, most)
 }

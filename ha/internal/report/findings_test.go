@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/config/document"
@@ -110,5 +111,20 @@ func TestHarmlessKeysAreNoFindings(t *testing.T) {
 		if got := settingsFindings(&state.View{Settings: s}); err != nil || len(s.Notices) == 0 || len(got) != want {
 			t.Errorf("%s: %v of %q, %v", raw, got, s.Notices, err)
 		}
+	}
+}
+
+// A new agent has only its observation of the failed bootstrap, because that ended its predecessor.
+// The matrix has shown that in call/lost-hosts-by-hand/pgbackrest-restore-1/keeps-failing.
+func TestFailedBootstrapIsReportedUntilClusterExists(t *testing.T) {
+	v := state.View{Self: state.Self{Name: "a"}, Settings: settings.DefaultSettings()}
+	v.Local.Known = true
+	v.Local.Obs = postgres.Observation{DataDir: postgres.DataDirEmpty, BootstrapPause: "the repository is down"}
+	if kind, text := cloneProgress(&v); kind != finding.CopyFailed || !strings.Contains(text, "repository is down") {
+		t.Errorf("without a cluster, the member reports %q: %q", kind, text)
+	}
+	v.Store.Cluster.Initialize = &dcs.Initialize{}
+	if kind, text := cloneProgress(&v); text != "" {
+		t.Errorf("while another member bootstraps the cluster, the member reports %q: %q", kind, text)
 	}
 }

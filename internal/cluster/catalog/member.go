@@ -56,7 +56,8 @@ var memberEntries = []Entry{{
 	Remedy: "wait, unless PostgreSQL's log reports missing WAL",
 }, {
 	Kind: "copy-failed", Severity: warning, Patient: true,
-	Meaning: "The last attempt to clone the member, or to restore it from a backup, has failed.",
+	Meaning: "The last attempt to clone the member, to restore it from a backup, or to bootstrap the cluster " +
+		"on it, has failed.",
 	Remedy:  "fix the cause; the agent tries again",
 	Message: "cloning NAME: ",
 }, {

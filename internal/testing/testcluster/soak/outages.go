@@ -54,14 +54,15 @@ var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|\|.* Standb
 	`commits-blocked|closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|` +
 	`volume-missing|server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
 
-// runningBootstrap matches the restore that creates a cluster, but not the clone of a standby.
-var runningBootstrap = regexp.MustCompile(`(?m)Cluster: \S+ \(initializing\)(?s:.*)^( *Notice: .*\[copy-running\b.*)`)
+// unfinishedBootstrap matches the restore that creates a cluster, but not the clone of a standby.
+var unfinishedBootstrap = regexp.MustCompile(`(?m)Cluster: \S+ \((?:initializing|uninitialized)\)(?s:.*)` +
+	`^( *\w+: .*\[copy-(?:running|failed)\b.*)`)
 
 // outageExplanation returns the line of list's output that says why writes fail, if there is one.
 // The agents do not report no-writes until the cluster is bootstrapped. A bootstrap counts only if
 // the operation has taken all servers away, and its wait for a primary limits the duration.
 func (r *roundState) outageExplanation(list string) string {
-	if match := runningBootstrap.FindStringSubmatch(list); match != nil && r.stopsService.Load() {
+	if match := unfinishedBootstrap.FindStringSubmatch(list); match != nil && r.stopsService.Load() {
 		return match[1]
 	}
 	return outageFinding.FindString(list)

@@ -73,6 +73,6 @@ func (f *Bootstrapper) Pause(now time.Time) string {
 	if now.Sub(past.Last) >= pause {
 		return ""
 	}
-	return fmt.Sprintf("attempt %d to bootstrap the cluster has failed, and the next follows %s later "+
-		"(hint: to try now, delete %s): %s", past.Count, pause, f.failuresPath(), past.Reason)
+	return fmt.Sprintf("attempt %d to bootstrap the cluster has failed, and the next follows %s later: %s "+
+		"(hint: to try now, delete %s)", past.Count, pause, past.Reason, f.failuresPath())
 }
