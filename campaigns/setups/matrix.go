@@ -28,7 +28,7 @@ func runMatrix(ctx context.Context, args []string, out, errOut io.Writer) error 
 	flags.Func("share", "play one of several equal parts, such as 2/7", shareFlag(&x.Selection))
 	flags.IntVar(&x.Selection.Sample, "sample", 0, "play this many random cells; 0 plays all")
 	flags.IntVar(&x.Parallel, "parallel", 3, "how many clusters run at once")
-	flags.BoolVar(&x.RepeatFailed, "again", false, "also play the cells that the journal has as failed")
+	flags.BoolVar(&x.Again, "again", false, "also play the cells that the journal has as failed or skipped")
 	journal := flags.String("journal", "", "continue the journal in this directory, also with other programs")
 	if err := cli.Parse(flags, args); err != nil {
 		return err

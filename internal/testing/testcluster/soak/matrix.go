@@ -31,8 +31,9 @@ type Matrix struct {
 	Parallel  int // how many clusters run at once
 	// Surroundings are added to those of each cell, such as a version or a store.
 	Surroundings []string
-	// RepeatFailed plays the cells again that have failed before, as after a fix of the harness.
-	RepeatFailed bool
+	// Again repeats the cells that have failed, as after a fix of the harness. It also repeats the
+	// skipped ones, because some calls come only with the right timing.
+	Again bool
 }
 
 // PrintCells lists the chosen cells.
@@ -55,7 +56,7 @@ func (x Matrix) Run(ctx context.Context) (failures int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	due := j.filter(cells, func(r *Round) bool { return r == nil || x.RepeatFailed && r.Failure != nil })
+	due := j.filter(cells, func(r *Round) bool { return r == nil || x.Again && !r.hasPassed() })
 	fmt.Fprintf(x.Machine.Report, "%d of %d cells are left to play. The journal is in %s.\n",
 		len(due), len(cells), x.Dir)
 	if err = x.playCells(ctx, j, due, max(x.Parallel, 1)); err == nil {

@@ -50,6 +50,8 @@ func (j *cellJournal) filter(cells []cell, keeps func(*Round) bool) []cell {
 	return slices.DeleteFunc(slices.Clone(cells), func(x cell) bool { return !keeps(j.last(x.name)) })
 }
 
+func (r *Round) hasPassed() bool { return r.Failure == nil && r.Skipped == "" }
+
 // deservesIdleMachine reports whether a cell has missed only its time limit, beside other clusters.
 // No other failure is repeated, because a second try could hide a race.
 func (r *Round) deservesIdleMachine() bool {
@@ -103,7 +105,7 @@ func (j *cellJournal) printSummary(cells []cell) int {
 			continue
 		}
 		played = append(played, *r)
-		if verdicts[r.cellVerdict()]++; r.Failure != nil || r.Skipped != "" {
+		if verdicts[r.cellVerdict()]++; !r.hasPassed() {
 			j.printCell(*r)
 		}
 		for what, n := range r.Counts {
