@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restjson"
 )
@@ -59,8 +61,20 @@ func (h *Handler) observeLatestSettings(ctx context.Context) (obs postgres.Obser
 		return obs, errors.New("its server does not answer: " + obs.SQLError)
 	case obs.PendingUnknown:
 		return obs, errors.New("it has not read the settings of its server yet")
+	default:
+		return obs, checkNothingPostponed(obs)
 	}
 	return obs, nil
+}
+
+// checkNothingPostponed fails while changes that may need a restart are kept from the server.
+func checkNothingPostponed(obs postgres.Observation) error {
+	for _, message := range obs.LeftOut {
+		if strings.Contains(message, inspection.PostponedPhrase) {
+			return errors.New(message)
+		}
+	}
+	return nil
 }
 
 // pendingChanges is nil if no setting waits for a restart.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restjson"
 	"github.com/tanist-ha/tanist/rest/resttest"
@@ -62,6 +63,9 @@ func TestPendingRestartIsUnconfirmed(t *testing.T) {
 		"not applied":                       func(st *ha.Status) { st.Unapplied = "not applied" },
 		"its server does not answer":        func(st *ha.Status) { st.Observed.SQL = nil },
 		"not read the settings":             func(st *ha.Status) { st.Observed.PendingUnknown = true },
+		"changes of archive_mode": func(st *ha.Status) {
+			st.Observed.LeftOut = []string{"changes of archive_mode " + inspection.PostponedPhrase}
+		},
 		"its server is starting": func(st *ha.Status) {
 			st.Observed, st.Task = postgres.Observation{}, string(postgres.TaskStart)
 		},

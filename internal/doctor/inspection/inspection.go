@@ -71,6 +71,9 @@ type Login struct {
 // Other releases write and read the same words.
 const FallbackPrefix = "PostgreSQL does not start with the current settings"
 
+// PostponedPhrase is in the message about changed settings that wait for PostgreSQL's check.
+const PostponedPhrase = "are postponed, because they could not be checked"
+
 // ErrOwnServer says that an address which should lead to another cluster does not.
 var ErrOwnServer = errors.New("it points to a server of this same cluster")
 

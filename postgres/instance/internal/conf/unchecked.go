@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 )
 
 // A check that could not run has neither accepted nor rejected anything. It is reported, and
@@ -39,8 +41,7 @@ func (cf *Files) reviewUnchecked(requested map[string]string, isRunning bool, ca
 		cf.Log.Info("the parameters could not be checked; retrying", "error", cause)
 		return r, nil
 	}
-	return r, []string{fmt.Sprintf("changes of %s are postponed, because they could not be checked: %v",
-		strings.Join(held, ", "), cause)}
+	return r, []string{fmt.Sprintf("changes of %s %s: %v", strings.Join(held, ", "), inspection.PostponedPhrase, cause)}
 }
 
 // cannotWait reports whether replication or the safety of commits depends on a setting. PostgreSQL
