@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -55,9 +56,21 @@ type survey struct {
 	cannotAsk error             // the remaining files count as missing
 }
 
-// errDataReplaced says that pg_control is gone or another cluster's, as during a major upgrade.
-// Backup tools read it, so their answers mean nothing then.
+// errDataReplaced says that pg_control is gone or another one, as during a restore or a major
+// upgrade. Backup tools read it, so their answers mean nothing then.
 var errDataReplaced = errors.New("the data directory is being replaced")
+
+// watchFile returns a check whether the file is missing, or is no longer the one that it is now.
+func watchFile(path string) (isReplaced func() bool) {
+	before, errBefore := os.Stat(path)
+	return func() bool {
+		now, err := os.Stat(path)
+		if err = errors.Join(errBefore, err); err != nil {
+			return errors.Is(err, fs.ErrNotExist)
+		}
+		return !os.SameFile(before, now)
+	}
+}
 
 // addMissing has the files from before the timeline own archived that the archive lacks. It returns
 // the segment, if any, up to which older ones are missing too. An error means that a gap may be
@@ -65,8 +78,8 @@ var errDataReplaced = errors.New("the data directory is being replaced")
 func (a *Archiver) addMissing(
 	ctx context.Context, own postgres.Lineage, held *datadir.HeldWAL,
 ) (beyond string, err error) {
-	systemID := a.Data.SystemID()
-	if !disk.MayExist(a.Data.ControlPath()) {
+	isReplaced := watchFile(a.Data.ControlPath())
+	if isReplaced() {
 		return "", errDataReplaced
 	}
 	control, err := a.Data.ReadControl(ctx)
@@ -80,7 +93,7 @@ func (a *Archiver) addMissing(
 	if s.findHistories(ctx); ctx.Err() != nil {
 		return "", ctx.Err()
 	}
-	if a.Data.SystemID() != systemID {
+	if isReplaced() {
 		return "", errDataReplaced
 	}
 	if len(s.missing) > 0 {
