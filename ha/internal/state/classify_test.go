@@ -20,3 +20,12 @@ func TestOnlyAnAnswerWithoutAKindGoesByItsText(t *testing.T) {
 		}
 	}
 }
+
+// A replay that began between a restore's switch and the election used to decide differently.
+func TestReleaseForSwitchOfDataStaysForgottenInRecord(t *testing.T) {
+	v := View{Lease: Lease{Cause: "released", Internal: LeaseInternal{Released: true}}}
+	foldSwitched(&v)
+	if ClassifyView(&v); v.Lease.Internal.Released {
+		t.Error("the decoded view waits for another member to take the leader key")
+	}
+}

@@ -213,8 +213,9 @@ func foldSwitched(v *View) {
 	forgetFormerData(v)
 	v.Rejoin = Rejoin{Leader: v.Rejoin.Leader, Since: v.Rejoin.Since} // no attempt was made with these data
 	v.Internal.MissedWAL = MissedWAL{IsChecked: true}
-	v.Lease.Internal.Released = false // that release was not meant for another member
-	v.Configured.Version++            // the settings are written to the new directory
+	// That release was not meant for another member. A flight record would derive it from Cause.
+	v.Lease.Cause, v.Lease.Internal.Released = "", false
+	v.Configured.Version++ // the settings are written to the new directory
 }
 
 func foldWiped(v *View, t *TaskView, e TaskDone) {
