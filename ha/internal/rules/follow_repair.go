@@ -296,6 +296,14 @@ func followIncomplete(now time.Time, v *state.View) Verdict {
 		d.Reason, reinitCommand(v)).advisingReinit()
 }
 
+// recoveryProblem says why the crash recovery in single-user mode failed, as a prefix for a reason.
+func recoveryProblem(v *state.View) string {
+	if last := v.LastResult(postgres.TaskRecover); v.Rejoin.Recovered && last != nil && last.Fault != nil {
+		return "the crash recovery in single-user mode failed: " + last.Fault.Text + "; "
+	}
+	return ""
+}
+
 // rewindProblem says why the last rewind failed, as a suffix for a reason.
 func rewindProblem(v *state.View) string {
 	switch r := &v.Rejoin; {

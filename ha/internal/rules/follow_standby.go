@@ -37,12 +37,12 @@ func followStart(now time.Time, v *state.View) Verdict {
 	}
 	if refusesTimelineHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
 		return wait("PostgreSQL cannot start on this data directory while %s is the leader: %s%s; run: %s",
-			v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).
+			v.Store.Cluster.Leader.Name, recoveryProblem(v)+v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).
 			asFailure().advisingReinit()
 	}
 	if d := Duty(v); d.Upstream == nil {
-		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v),
-			standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0)
+		return act("starting as a secondary without an upstream: "+recoveryProblem(v)+d.Why+rewindProblem(v),
+			standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0 || recoveryProblem(v) != "")
 	}
 	return act("starting as a secondary", standbyStart(v, state.WhyRejoin))
 }

@@ -11,7 +11,7 @@ case "$program $* " in
 "postgres "*" -C ssl_"*) verb=query-ssl ;;
 "postgres "*" -C recovery_target"*) verb=query-recovery_target ;;
 "postgres "*" -C "*) for word; do verb=query-$word; done ;;
-"postgres "*" --single "*) verb=single ;;
+"postgres --single "*) verb=single ;;
 "postgres "*" --data_directory="*) verb=start ;;
 "postgres "*) verb=trial ;; # a server beside the member's, on a restored or an upgraded copy
 "pg_upgrade "*" --check "*) verb=check ;;
