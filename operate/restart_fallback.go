@@ -1,8 +1,10 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -24,21 +26,34 @@ func fallbackOf(s restclient.Status) string {
 	return ""
 }
 
-// checkFallback fails if the member has come back with its previous settings, although the restart
-// was meant to apply new ones. After another restart, it only warns.
+// checkFallback fails unless the member has come back with its current settings, if the restart was
+// meant to apply them. After another restart, it only warns.
 func (c *Cluster) checkFallback(ctx context.Context, m dcs.Member, o RestartOptions) error {
 	if m.Data.Tanist == "" { // Patroni has no such fallback
 		return nil
 	}
+	err := c.confirmSettings(ctx, m)
+	if err == nil || o.Pending {
+		return err
+	}
+	reporter(o.Progress).printf(Warning, m.Name, "%s: %v", m.Name, err)
+	return nil
+}
+
+// confirmSettings returns nil if the member says that it runs with its current settings.
+func (c *Cluster) confirmSettings(ctx context.Context, m dcs.Member) error {
 	c.observeAgain(ctx, m)
-	status, err := c.statusOf(ctx, m)
-	switch why, report := fallbackOf(status), reporter(o.Progress); {
-	case err != nil:
-		report.printf(Warning, m.Name, "%s was restarted, but has not reported its active settings: %v", m.Name, err)
-	case why != "" && o.Pending:
+	var status restclient.Status
+	var problem error
+	hasAnswered, err := poll(ctx, memberPollInterval, pendingTimeout, func() (bool, error) {
+		status, problem = c.statusOf(ctx, m)
+		return problem == nil, nil
+	})
+	if !hasAnswered {
+		return fmt.Errorf("it was restarted, but has not reported its active settings: %w", cmp.Or(err, problem))
+	}
+	if why := fallbackOf(status); why != "" {
 		return errors.New(why)
-	case why != "":
-		report.printf(Warning, m.Name, "%s: %s", m.Name, why)
 	}
 	return nil
 }
