@@ -79,10 +79,10 @@ func (a *Archiver) addMissing(
 	ctx context.Context, own postgres.Lineage, held *datadir.HeldWAL,
 ) (beyond string, err error) {
 	isReplaced := watchFile(a.Data.ControlPath())
+	control, err := a.Data.ReadControl(ctx)
 	if isReplaced() {
 		return "", errDataReplaced
 	}
-	control, err := a.Data.ReadControl(ctx)
 	if err != nil || len(own.History) == 0 {
 		return "", err
 	}
