@@ -134,7 +134,8 @@ func routeTable() []route {
 		{"GET", "pending_restart", open,
 			"Whether a restart is pending, after this member has reread the DCS, applied the configuration, and " +
 				"queried its server: `{\"confirmed\":…, \"pending_restart_reason\":…}`. If that takes more than 5 " +
-				"s, `confirmed` is false, and `problem` says why.",
+				"s, or if PostgreSQL has not checked the changed settings yet, `confirmed` is false, and `problem` " +
+				"says why.",
 			(*Handler).getPendingRestart},
 		{"POST", "restart", guarded,
 			"Restarts PostgreSQL, if it matches the filters in the body: `{\"role\":…, \"postgres_version\":…, " +

@@ -24,7 +24,8 @@ func CommitsBlocked(v *state.View) string {
 		return ""
 	}
 	if !v.IsPrimary() { // the cause is unknown, and the general hint below may be the wrong one
-		return "commits are blocked, according to the last answer of the server, which is slow now"
+		return "commits are blocked, according to the last answer of the server, which is slow now " +
+			"(hint: look again in a few seconds, to learn the cause)"
 	}
 	if names := v.AwaitedReplays(); len(names) > 0 {
 		return "commits with remote_apply are waiting for WAL replay on " + strings.Join(names, ", ") +

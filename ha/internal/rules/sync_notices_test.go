@@ -50,7 +50,7 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			slow := postgres.Observation{Postmaster: p.v.Local.Obs.Postmaster, SQLError: "no answer yet"}
 			p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: slow})
 			reported(true)
-			if cause := report.CommitsBlocked(&p.v); strings.Contains(cause, "hint") {
+			if cause := report.CommitsBlocked(&p.v); !strings.Contains(cause, "(hint: look again") {
 				t.Errorf("the agent cannot know the cause now, but says: %s", cause)
 			}
 			p.run(time.Second)
