@@ -257,7 +257,7 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		return
 	}
 	if t.Cancelled == "" || t.Internal.Overdue {
-		v.Local.StartFailures++
+		countFailedStart(v, startFaultOf(e.Fault.Text))
 	} else {
 		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
 		if WasPromotedSinceComparison(v) {
@@ -361,6 +361,16 @@ func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
 	if r.First.IsZero() {
 		r.First = now
 	}
+}
+
+// countFailedStart lets a standby count anew when PostgreSQL begins to refuse its history. Three
+// refusals condemn the data, and the start after the first one may remove the cause. A leader keeps
+// its count, which limits how long it holds the key.
+func countFailedStart(v *View, fault StartFault) {
+	if fault == StartRefusesHistory && v.Local.Internal.StartFault != fault && !v.HoldsKey() {
+		v.Local.StartFailures = 0
+	}
+	v.Local.StartFailures++
 }
 
 // foldRecovered counts a crash recovery that lacked a volume as a failed start, and not as the one

@@ -31,3 +31,20 @@ func TestFailedStartsEndWithTheirData(t *testing.T) {
 		}
 	}
 }
+
+// The start after a refusal removes the history file that has caused it, so one refusal proves
+// nothing. The matrix has shown that when the crash recovery and the starts kept failing.
+func TestRefusalsOfHistoryAreCountedByThemselves(t *testing.T) {
+	const refusal = "requested timeline 2 is not a child of this server's history"
+	v := View{Settings: settings.DefaultSettings()}
+	for n, step := range []struct {
+		problem string
+		want    int
+	}{{"out of memory", 1}, {"out of memory", 2}, {refusal, 1}, {refusal, 2}, {refusal, 3}} {
+		v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}}
+		TaskDone{Fault: &Fault{Text: step.problem}}.fold(time.Unix(1e6, 0), &v)
+		if v.Local.StartFailures != step.want {
+			t.Errorf("after start %d, the count is %d, want %d", n+1, v.Local.StartFailures, step.want)
+		}
+	}
+}

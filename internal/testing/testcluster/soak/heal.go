@@ -57,7 +57,6 @@ func (c *cluster) catchUp(ctx context.Context) error {
 			}
 			d, errDoctor := c.Turn.Leader.Diagnose(ctx)
 			c.logf("doctor: %v", errors.Join(errDoctor, c.warningsOf(d)))
-			c.reinitAfterFailedRecovery(ctx, d.Findings)
 			c.followRemedies(ctx, slices.DeleteFunc(d.Findings, func(f finding.Finding) bool {
 				return !strings.Contains(f.Remedy, "tanistctl reinit")
 			}))

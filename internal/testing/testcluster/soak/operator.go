@@ -200,17 +200,6 @@ func (c *cluster) followRemedies(ctx context.Context, findings []finding.Finding
 	}
 }
 
-// reinitAfterFailedRecovery follows the advice for a former primary whose crash recovery has failed
-// on purpose. In any other case, reinit-needed says that the agents have failed.
-func (c *cluster) reinitAfterFailedRecovery(ctx context.Context, findings []finding.Finding) {
-	for _, f := range findings {
-		if f.Kind == finding.ReinitNeeded && strings.Contains(f.Message, "single-user mode failed") &&
-			c.awaitCallRepair() {
-			c.applyRemedy(ctx, string(f.Kind), "reinit", c.Scope, f.Member, "--wait", "--force")
-		}
-	}
-}
-
 // closeArchiveGap takes the base backup that a finding asks for after a lost host. The finding
 // stays for a week even so.
 func (c *cluster) closeArchiveGap(ctx context.Context, f finding.Finding) {
