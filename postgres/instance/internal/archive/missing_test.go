@@ -7,7 +7,7 @@ import (
 )
 
 // A restored copy has the system identifier of the data that it replaces, and may have their
-// timeline. The matrix has shown that in call/restore-rollback/pgbackrest-archive-get-1/keeps-failing.
+// timeline. The cell call/restore-rollback/pgbackrest-restore-1/keeps-failing has shown that.
 func TestRestoredCopyIsAnotherDataDirectory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pg_control")
 	write := func() {
