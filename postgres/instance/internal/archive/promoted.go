@@ -140,11 +140,20 @@ func (h Inheritance) completeArchive(
 		}
 		return "", err
 	}
-	poll := proc.Backoff{Next: h.grace}
+	return h.checkAfterGrace(ctx, own)
+}
+
+// checkAfterGrace has the results of addMissing, unless the data leave the timeline own first.
+func (h Inheritance) checkAfterGrace(ctx context.Context, own postgres.Lineage) (beyond string, err error) {
+	a, poll := h.a, proc.Backoff{Next: h.grace}
 	for ; poll.Wait(ctx, nil) && a.Data.Target().Timeline == own.Timeline; poll.Next = time.Second {
-		if beyond, err := a.addMissing(ctx, own, h.held); !errors.Is(err, errDataReplaced) {
+		if beyond, err = a.addMissing(ctx, own, h.held); !errors.Is(err, errDataReplaced) {
 			return beyond, err
 		}
+	}
+	if err != nil && ctx.Err() == nil {
+		a.Log.Warn("the archive was not checked for WAL from before the last promotion, because the data directory "+
+			"was replaced (hint: take a new base backup if you return to the former data)", "timeline", own.Timeline)
 	}
 	return "", nil // a later promotion is followed by its own check, and an upgrade by a backup
 }
