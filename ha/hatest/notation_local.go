@@ -104,7 +104,7 @@ func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
 		l.StartFailures, l.StartFailed, l.StartProblem = w.number(), w.time(), "could not start"
 	case "stray-history":
 		l.StartProblem = "FATAL:  requested timeline 6 is not a child of this server's history"
-		l.Internal.StartFault = state.StartRefusesHistory
+		l.Internal.StartFault, l.Internal.Refusals = state.StartRefusesHistory, l.StartFailures
 	case "no-space":
 		l.Internal.StartFault = state.StartNoSpace
 	case "never-consistent":

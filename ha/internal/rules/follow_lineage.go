@@ -131,7 +131,7 @@ func hasDiverged(v *state.View) (postgres.Verdict, bool) {
 // pg_wal or in the archive, even an abandoned one. Such a server never starts again.
 func refusesTimelineHistory(v *state.View) bool {
 	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated &&
-		v.Local.StartFailures >= 3 && v.Local.Internal.StartFault == state.StartRefusesHistory
+		v.Local.Internal.Refusals >= 3
 }
 
 // isIncompleteCopyStarting reports whether a copy that was never consistent runs and accepts no

@@ -60,6 +60,9 @@ func ClassifyView(v *View) {
 	} else if l.Internal.StartFault == "" {
 		l.Internal.StartFault = startFaultOf(l.StartProblem)
 	}
+	if l := &v.Local; l.Internal.StartFault == StartRefusesHistory && l.Internal.Refusals == 0 {
+		l.Internal.Refusals = l.StartFailures // releases before 0.8.0 counted all failures as refusals
+	}
 	for name, p := range v.Peers {
 		classifyAnswer(&p.Answer)
 		v.Peers[name] = p

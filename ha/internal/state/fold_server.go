@@ -87,7 +87,7 @@ func foldLiveness(now time.Time, v *View, old *LocalView) {
 	l.LastAlive, l.Crashed, l.Unswept, l.Archived = now, time.Time{}, false, false
 	if l.Obs.SQL != nil {
 		l.WasPrimary = !l.Obs.SQL.InRecovery
-		l.StartFailures, l.StartProblem, l.Internal.StartFault = 0, "", ""
+		forgetFailedStarts(v)
 		if l.WasPrimary {
 			l.Demoted = false
 		}
@@ -265,8 +265,8 @@ func foldRepeatedExit(now time.Time, v *View, problem string) {
 	}
 	l.Relapses++
 	l.Started = time.Time{}
-	l.StartFailures, l.StartFailed, l.StartProblem = l.Relapses, now, problem
-	l.Internal.StartFault = startFaultOf(problem)
+	l.StartFailures, l.StartFailed = l.Relapses, now
+	setStartProblem(l, problem)
 }
 
 // foldUnexpectedExit records that the server ended although we did not stop it. An orderly shutdown

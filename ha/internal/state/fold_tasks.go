@@ -230,10 +230,19 @@ func foldWiped(v *View, t *TaskView, e TaskDone) {
 	v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
 }
 
-// forgetFailedStarts follows each task that has replaced or repaired the data, because some
-// failures end the attempts to start.
+// forgetFailedStarts follows each sign that the data can start, and each task that has replaced or
+// repaired them, because some failures end the attempts to start.
 func forgetFailedStarts(v *View) {
-	v.Local.StartFailures, v.Local.StartProblem, v.Local.Internal.StartFault = 0, "", ""
+	v.Local.StartFailures = 0
+	setStartProblem(&v.Local, "")
+}
+
+// setStartProblem records why the last start has failed; "" means that it has not.
+func setStartProblem(l *LocalView, problem string) {
+	l.StartProblem, l.Internal.StartFault = problem, startFaultOf(problem)
+	if l.Internal.Refusals++; l.Internal.StartFault != StartRefusesHistory {
+		l.Internal.Refusals = 0
+	}
 }
 
 func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
@@ -243,6 +252,9 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 	}
 	if e.Fault == nil {
 		v.Local.Cloned = false
+		if v.Local.Internal.Refusals > 0 { // it may run for long before it answers a query
+			forgetFailedStarts(v)
+		}
 		if t.Task.Kind == postgres.TaskPromote || t.Task.AsPrimary {
 			v.Lease.Late, v.Local.Started = false, time.Time{} // from now on it is the primary of this lease
 		} else {
@@ -257,17 +269,18 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		return
 	}
 	if t.Cancelled == "" || t.Internal.Overdue {
-		countFailedStart(v, startFaultOf(e.Fault.Text))
+		v.Local.StartFailures++
 	} else {
 		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
 		if WasPromotedSinceComparison(v) {
 			v.Rejoin.Lineage = nil
 		}
 	}
-	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
-	v.Local.Internal.StartFault, v.Local.Internal.StartTook = startFaultOf(e.Fault.Text), now.Sub(t.Since)
+	v.Local.StartFailed, v.Local.Internal.StartTook = now, now.Sub(t.Since)
+	setStartProblem(&v.Local, e.Fault.Text)
 	if t.Internal.Overdue { // candidates read this, and do not grant that time again
-		v.Local.StartProblem, v.Local.Internal.StartFault = "the start took longer than "+StartTooSlow, StartOverdue
+		setStartProblem(&v.Local, "the start took longer than "+StartTooSlow)
+		v.Local.Internal.StartFault = StartOverdue
 	}
 }
 
@@ -363,16 +376,6 @@ func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
 	}
 }
 
-// countFailedStart lets a standby count anew when PostgreSQL begins to refuse its history. Three
-// refusals condemn the data, and the start after the first one may remove the cause. A leader keeps
-// its count, which limits how long it holds the key.
-func countFailedStart(v *View, fault StartFault) {
-	if fault == StartRefusesHistory && v.Local.Internal.StartFault != fault && !v.HoldsKey() {
-		v.Local.StartFailures = 0
-	}
-	v.Local.StartFailures++
-}
-
 // foldRecovered counts a crash recovery that lacked a volume as a failed start, and not as the one
 // attempt. A start as a standby is no substitute: it fails if a checkpoint lies beyond the fork.
 func foldRecovered(now time.Time, v *View, e TaskDone) {
@@ -382,7 +385,7 @@ func foldRecovered(now time.Time, v *View, e TaskDone) {
 	}
 	l := &v.Local
 	l.StartFailures++
-	l.StartFailed, l.StartProblem, l.Internal.StartFault = now, e.Fault.Text, ""
+	l.StartFailed, l.StartProblem, l.Internal.StartFault, l.Internal.Refusals = now, e.Fault.Text, "", 0
 }
 
 func foldRewound(now time.Time, v *View, e TaskDone) {

@@ -17,7 +17,7 @@ var (
 		Local.Before Local.BeforeSent Local.Upstream Local.UpstreamSet Local.Crashed Local.Halted Local.Unswept
 		Local.WasPrimary Local.Cloned Local.CloneFailures Local.StartFailures Local.StartProblem Local.Relapses
 		Local.Astray Local.Demoted Local.Archived Local.Internal.StartFault Local.Internal.ClonePause
-		Local.Internal.ConsumersAhead Local.Internal.HeldEnd
+		Local.Internal.ConsumersAhead Local.Internal.HeldEnd Local.Internal.Refusals
 		Rejoin.Lineage Rejoin.LocalAt Rejoin.Timeline Rejoin.Gone Rejoin.Recovered Rejoin.Restarts`)
 	// The server's fields name a postmaster, or follow its next start or observation.
 	fieldsOfServer = strings.Fields(`
