@@ -24,6 +24,11 @@ const callFaultLength = 25 * time.Second
 
 // run plays the operation until all members stream. f is nil in a clean run.
 func (o callOperation) run(c *cluster, ctx context.Context, f *callFault) error {
+	if f != nil {
+		if err := c.makeCertain(ctx, f.kind); err != nil {
+			return fmt.Errorf("prepare the call: %w", err)
+		}
+	}
 	c.limitOutage(time.Duration(o.outageTTLs) * c.ttl)
 	if err := c.shims().beginCount(); err != nil {
 		return err
@@ -35,6 +40,22 @@ func (o callOperation) run(c *cluster, ctx context.Context, f *callFault) error 
 	c.AllowDiagnosis(finding.CrashLoop)     // it stays for ten minutes
 	c.AllowDiagnosis(finding.UpgradeFailed) // and this one for an hour
 	return c.withCallFault(ctx, *f, f.kind.isAny(o.waitsFor...), play)
+}
+
+// makeCertain brings about the state without which an operation makes no call of that kind.
+func (c *cluster) makeCertain(ctx context.Context, kind callKind) error {
+	switch {
+	case kind.isAny(segmentFetch+"-history", "pgbackrest-repo"): // timeline 1 has no history file
+		if timeline, err := c.Timeline(ctx); err != nil || timeline > 1 {
+			return err
+		}
+		return runSteps(ctx, c.switchToStandby, c.catchUp, c.archiveAll)
+	case kind.isAny(settingQuery + "-archive_"): // the primary is about to be lost with unarchived WAL
+		archiver := freezeIdle(c.Turn.Leader, "backend_type = 'archiver'")
+		return runSteps(ctx, c.awaiting("the archiver to be frozen", archiver.enter),
+			c.sql("select pg_logical_emit_message(false, 'unarchived', '')", "select pg_switch_wal()"), c.catchUp)
+	}
+	return nil
 }
 
 // withCallFault returns when play has ended, and the fault is repaired. mayWait says that the
