@@ -95,6 +95,9 @@ func callCells() (cells []cell) {
 }
 
 func (o callOperation) cellsOf(kind callKind, count int) (cells []cell) {
+	if kind == settingQuery+"-archive_library" {
+		o.surroundings = []string{"postgres15"} // the first version that has this setting
+	}
 	earlier := countsIn(listedCalls, o.beginsAs)[kind]
 	for n := earlier + 1; n <= earlier+min(count-earlier, o.mostCalls(kind)); n++ {
 		for _, how := range o.failuresOf(kind) {

@@ -74,6 +74,8 @@ func callOperations() []callOperation {
 	return []callOperation{
 		own("mistyped-setting", (*cluster).mistypeBeforeSwitchover, handover),
 		own("scheduled-backup", (*cluster).awaitScheduledBackup, noOutage),
+		// The first operation that calls repo-get gets its cells, and this one is certain to.
+		restoring("lost-data", rebuilding),
 		restoring("lost-hosts-by-hand", rebuilding),
 		ofSoak("switchover", handover),
 		own("restart-standby", (*cluster).restartStandby, noOutage),
@@ -87,7 +89,6 @@ func callOperations() []callOperation {
 		restoring("restore-rollback", dataSwitch),
 		ofSoak("add-member", noOutage),
 		ofSoak("reboot-all", callOutage{6, []string{serverStart, "postgres-version", archiveCalls}}),
-		restoring("lost-data", rebuilding),
 		restoring("lost-hosts", rebuilding),
 		restoring("staging-copy", noOutage),
 		ofSoak("standby-cluster", handover),

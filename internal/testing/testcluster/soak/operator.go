@@ -201,9 +201,12 @@ func (c *cluster) followRemedies(ctx context.Context, findings []finding.Finding
 }
 
 // closeArchiveGap takes the base backup that a finding asks for after a lost host. The finding
-// stays for a week even so.
+// stays for a week even so. A former primary may leave a gap only if a cell has kept it from
+// reading its archive settings.
 func (c *cluster) closeArchiveGap(ctx context.Context, f finding.Finding) {
-	if f.Kind != finding.ArchiveGap || !c.round.isDisturbed || c.Exempt.AllowsNotice(f.Kind, f.Message) {
+	isGap := f.Kind == finding.ArchiveGap || f.Kind == finding.WALNotArchived &&
+		strings.Contains(f.Message, "postgres -C archive_") && strings.Contains(f.Message, "fails on purpose")
+	if !isGap || !c.round.isDisturbed || c.Exempt.AllowsNotice(f.Kind, f.Message) {
 		return
 	}
 	c.logf("finding %s: %s", f.Kind, f)
