@@ -91,8 +91,8 @@ type LocalView struct {
 // LocalInternal is the part of [LocalView] that is not API.
 type LocalInternal struct {
 	StartFault StartFault `json:",omitempty"` // the kind of StartProblem
-	// Refusals is how many starts in a row have failed with [StartRefusesHistory]. Other failures do
-	// not count: the start after the first refusal may remove its cause.
+	// Refusals is how many starts in a row have failed with [StartRefusesHistory]. Other failures
+	// do not count: the start after the first refusal may remove its cause.
 	Refusals int `json:",omitempty"`
 	// StartTook is how long the last start ran before it failed.
 	StartTook time.Duration `json:",omitempty"`
