@@ -64,9 +64,10 @@ func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 }
 
 // isOnContestedBranch reports whether n acknowledges as, or beside, a server that was promoted by
-// hand. Only one of the two branches survives, so nothing is promised for such rows (A5).
+// hand. Only one of the two branches survives, so nothing is promised for such rows (A5). The other
+// branch may have had a failover since, so any other writable server is a rival too.
 func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
-	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
+	rival := func(o *node) bool { return o != n && (o.hasRivalPrimary || o.server.Writable()) }
 	return n.hasRivalPrimary && (key == nil || key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
 }
 
