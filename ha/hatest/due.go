@@ -210,11 +210,13 @@ func (d duty) canLookUp(n, o *node) bool {
 // isProven reports whether /sync and the votes that n can get let it lead.
 func (d duty) isProven(n *node) bool {
 	key := synchronous.KeyOf(d.bindingSyncKey())
-	if key.Leader == "" || key.Leader == n.memberName {
+	switch mark := n.server.Observe().Replaced; {
+	case key.Leader == "":
 		return true
-	}
-	if mark := n.server.Observe().Replaced; mark != nil && mark.Until == (postgres.Position{}) {
-		return false // a new copy that has met no leader yet (safety 19.3)
+	case mark != nil && mark.Until == (postgres.Position{}):
+		return false // a new copy that has met no leader, and has not been the primary (safety 19.3)
+	case key.Leader == n.memberName:
+		return true
 	}
 	votes := 0
 	for _, o := range d.nodes {
