@@ -117,6 +117,17 @@ func TestServiceAddressScript(t *testing.T) {
 	}
 }
 
+// An agent of 0.7.0 does not set TANIST_API_URL, and would report a failure as callback-failed.
+func TestServiceAddressOnStandbyOfOlderAgent(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "sh", "../examples/serviceaddress/service-address",
+		"192.0.2.10/24", "eth0", "on_start", "replica", "demo")
+	cmd.Env = []string{"PATH=" + scriptHost(t), "CURL_OPTIONS=--unix-socket /nonexistent"}
+	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
+		t.Errorf("the script must succeed in silence: %v\n%s", err, out)
+	}
+}
+
 // Clients depend on the announcements, whereas the agent is needed only to restore the address.
 func TestServiceAddressIsAnnouncedWithoutTheAgent(t *testing.T) {
 	t.Parallel()
