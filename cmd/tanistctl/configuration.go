@@ -166,11 +166,7 @@ func (a *app) installedConfig() (string, error) {
 // One that cannot be read may name one.
 func isFragment(path string) bool {
 	text, err := files.ReadFile(path, files.Text)
-	if err != nil {
-		return false
-	}
-	tree, _, err := yamlfile.Read(path, text)
-	return yamlfile.IsEmpty(text) || err == nil && tree.Values["scope"] == nil
+	return err == nil && yamlfile.LacksKey(text, "scope")
 }
 
 // connect opens the store of cfg. It sends no request.

@@ -66,10 +66,17 @@ func Read(source string, data []byte) (*document.Tree, []document.Warning, error
 	return r.tree, r.warnings, nil
 }
 
-// IsEmpty reports whether data has no document, or only comments. Read refuses such a text.
-func IsEmpty(data []byte) bool {
+// LacksKey reports whether data is YAML that does not have key at its top level. It does not read
+// the values, so it also accepts a text that Read refuses for being empty, or for a tag.
+func LacksKey(data []byte, key string) bool {
 	root, err := parseYAML(data)
-	return err == nil && root == nil
+	if err != nil || root == nil {
+		return err == nil
+	}
+	var values map[string]yaml.Node
+	err = root.Decode(&values)
+	_, found := values[key]
+	return err == nil && !found
 }
 
 // parseYAML returns the root node of the only document, nil if there is none.
