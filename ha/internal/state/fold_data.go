@@ -97,6 +97,8 @@ func whyReplaced(v *View) string {
 //
 // A promotion counts only against data whose WAL ends at or before its position. Sound data can go
 // further: after the cluster was demoted, or if a successor on 0.7.0 has kept our name in its line.
+// Nor does it count if the last leader has published no timeline. A standby leader publishes none,
+// and /history is then from before the demotion, which may have rewound all members.
 func positionInHistory(v *View) (end postgres.Position) {
 	o := &v.Local.Obs
 	if v.SystemID() != v.LocalSystemID() {
@@ -105,7 +107,7 @@ func positionInHistory(v *View) (end postgres.Position) {
 	for _, h := range v.Store.Cluster.History {
 		ended, at := postgres.Timeline(h.Timeline), postgres.LSN(h.LSN)
 		switch {
-		case h.Leader == v.Self.Name && o.Stored.LSN <= at:
+		case h.Leader == v.Self.Name && o.Stored.LSN <= at && v.Store.Cluster.Status.Timeline != 0:
 			end = later(end, postgres.Position{Timeline: ended + 1, LSN: at})
 		case !o.Standby && ended == o.Stored.Timeline:
 			end = later(end, postgres.Position{Timeline: ended, LSN: at})

@@ -71,6 +71,7 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 		return func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: from, LSN: 100, Leader: name}} }
 	}
 	standby := func(v *View) { v.Local.Obs.Standby = true }
+	successor, standbyLeader := status("b", at(4, 300)), status("b", at(0, 90))
 	runs := func(v *View) { run(v, at(2, 100), false) }
 	ahead, judged := status("a", at(2, 101)), func(v *View) { judge(v) }
 	for name, c := range map[string]struct {
@@ -97,11 +98,12 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 
 		"the next leader got more of our timeline": {[]step{history}, true},
 		"a standby merely lags":                    {[]step{history, standby}, false},
-		"a standby from before our promotion":      {[]step{promoted("a", 2), standby}, true},
-		"a standby of a cluster that was demoted":  {[]step{drill, standby}, false},
-		"a successor has kept our line":            {[]step{keptName, standby}, false},
-		"a standby on our own timeline":            {[]step{promoted("a", 1), standby}, false},
-		"a standby from before the promotion of b": {[]step{promoted("b", 2), standby}, false},
+		"a standby from before our promotion":      {[]step{promoted("a", 2), successor, standby}, true},
+		"a promotion before a demotion":            {[]step{promoted("a", 2), standbyLeader, standby}, false},
+		"a standby of a cluster that was demoted":  {[]step{drill, successor, standby}, false},
+		"a successor has kept our line":            {[]step{keptName, successor, standby}, false},
+		"a standby on our own timeline":            {[]step{promoted("a", 1), successor, standby}, false},
+		"a standby from before the promotion of b": {[]step{promoted("b", 2), successor, standby}, false},
 		"a member has more of our timeline":        {[]step{answer(system, at(2, 101))}, true},
 		"a member has more of an earlier one":      {[]step{answer(system, at(1, 200))}, false},
 		"another cluster answers":                  {[]step{answer("other", at(2, 101))}, false},
