@@ -68,7 +68,18 @@ func (s Stanza) runAt(ctx context.Context, p place, args ...string) ([]byte, err
 	if !slices.ContainsFunc(s.Command, repoOption.MatchString) {
 		args = append(args, fmt.Sprint("--repo=", p.repo))
 	}
+	s.Command = withoutLockPath(s.Command)
 	return s.Run(ctx, append(args, p.path)...)
+}
+
+// withoutLockPath removes the one general option that info accepts, and repo-ls and repo-get refuse.
+func withoutLockPath(command []string) (rest []string) {
+	for n, word := range command {
+		if !strings.HasPrefix(word, "--lock-path") && (n == 0 || command[n-1] != "--lock-path") {
+			rest = append(rest, word)
+		}
+	}
+	return rest
 }
 
 func (s Stanza) list(ctx context.Context, all []place) ([]listing, error) {

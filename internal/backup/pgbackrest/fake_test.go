@@ -97,6 +97,7 @@ func (f *fakeRepository) stanza() Stanza {
 	const script = `cd "${0%/*}"; echo >>calls; for last; do :; done; name=${last#archive/demo/15-2}
 		case "$*" in *--repo[=\ ]*--repo=*) echo "option 'repo' cannot be set multiple times" >&2; exit 31;; esac
 		case "$*" in *--repo[=\ ]*|*info*) ;; *) echo "no repository is named" >&2; exit 1;; esac
+		case "$*" in */run/lock*repo-ls*|*/run/lock*repo-get*) echo "option 'lock-path' not valid" >&2; exit 31;; esac
 		for word; do case $word in info|repo-*) set -- "$word";; esac; done
 		case $1 in info) cat info;; repo-ls) cat "list${name#/}";; repo-get) cat "./$name";; esac`
 	f.write("script", script)

@@ -39,6 +39,7 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 	if err != nil {
 		return backup.Window{}, err
 	}
+	all := slices.Clone(backups)
 	if backups = slices.DeleteFunc(backups, func(b Backup) bool { return !r.descendsFrom(b) }); len(backups) == 0 {
 		return backup.Window{}, i.explain(fmt.Errorf(
 			"no backup can be recovered to timeline %d with the WAL in the archive", q.Timeline))
@@ -54,6 +55,11 @@ func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backu
 		return g.from >= due && (a.isInterrupted(r, g) || a.mayBeUploading(r, g))
 	})
 	w := a.windowOf(r, backups, gaps)
+	for _, g := range slices.Backward(gaps) {
+		if !r.isExpired(g, all) && len(w.Gaps) < namedGaps {
+			w.Gaps = append(w.Gaps, r.describe(g))
+		}
+	}
 	if problems := i.Problems(); len(gaps) > 0 && len(problems) > 0 {
 		w.Unchecked = "a repository that may have the missing WAL cannot be read: " + strings.Join(problems, "; ")
 	} else if from > first {
@@ -112,12 +118,18 @@ func (a *archive) windowOf(r route, backups []Backup, gaps []gap) (w backup.Wind
 	if reach != 0 {
 		w.EndsAt = a.files[r.nameAt(reach-r.size)].UTC()
 	}
-	for _, g := range slices.Backward(gaps) {
-		// With retention-archive, expire deletes the WAL up to the start of a backup.
-		isExpired := slices.ContainsFunc(backups, func(b Backup) bool { return r.startOf(b.Archive.Start) == g.to })
-		if !isExpired && len(w.Gaps) < namedGaps {
-			w.Gaps = append(w.Gaps, r.describe(g))
-		}
-	}
 	return w
+}
+
+// isExpired reports whether retention-archive explains g. It deletes the WAL from the end of one
+// backup up to the start of another, in the order of the segments' names. The second backup may be
+// on a branch that r has left.
+func (r route) isExpired(g gap, backups []Backup) bool {
+	followsBackup := slices.ContainsFunc(backups, func(b Backup) bool { return b.Archive.Stop == r.nameAt(g.from-r.size) })
+	return slices.ContainsFunc(backups, func(b Backup) bool {
+		if r.descendsFrom(b) {
+			return r.startOf(b.Archive.Start) == g.to
+		}
+		return followsBackup && r.nameAt(g.to-r.size) < b.Archive.Start && b.Archive.Start <= r.nameAt(g.to)
+	})
 }

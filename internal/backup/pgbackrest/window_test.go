@@ -45,6 +45,14 @@ func TestWindow(t *testing.T) {
 		"an abandoned backup": {
 			begin().backUp(1, 9).archive(1, 9, 9).promote(3, "1 0/3000100").archive(3, 3, 4).window(3, ""), 2, none, "",
 		},
+		"WAL expired up to an abandoned backup": {
+			newRepository(t).backUp(1, 2).archive(1, 2, 2).backUp(1, 9).archive(1, 9, 9).promote(3, "1 0/5000100").
+				archive(3, 5, 5).backUp(3, 6).archive(3, 6, 7).window(3, ""), 8, none, "",
+		},
+		"WAL dropped before an abandoned backup": {
+			begin().archive(1, 5, 5).backUp(1, 9).promote(3, "1 0/6000100").archive(3, 6, 7).window(3, ""),
+			2, 3, segment(1, 4),
+		},
 	} {
 		if w := c.got; w.From.Unix() != c.from || w.EndsAt.Unix() != c.endsAt || w.Unchecked != "" {
 			t.Errorf("%s: got %+v, want %d to %d", name, w, c.from, c.endsAt)
@@ -88,8 +96,9 @@ func TestWindowOfALargeArchiveHasABoundedCost(t *testing.T) {
 	}
 }
 
-func TestWindowWithACommandThatNamesTheRepository(t *testing.T) {
-	for _, options := range []string{"--repo=1", "--repo 1", "--repo1-path=/backups", "--repo-path=/backups"} {
+func TestWindowWithOptionsInTheCommand(t *testing.T) {
+	for _, options := range []string{"--repo=1", "--repo 1", "--repo1-path=/backups", "--repo-path=/backups",
+		"--lock-path=/run/lock", "--lock-path /run/lock --repo=1"} {
 		f := newRepository(t).backUp(1, 2).archive(1, 2, 3).promote(2, "1 0/4000100").archive(2, 5, 5)
 		f.options = strings.Fields(options)
 		checkTexts(t, options, f.window(2, "").Gaps, segment(2, 4))
