@@ -55,6 +55,15 @@ type Roles struct {
 // ChangePasswords gives new passwords, by role.
 func (r *Roles) ChangePasswords(passwords map[string]string) { r.passwords.Store(&passwords) }
 
+// Passwords are those of the agent's roles at one time.
+type Passwords struct{ superuser, replication, rewind string }
+
+// Passwords returns the present ones.
+func (r *Roles) Passwords() Passwords {
+	of := func(c Role) string { return r.WithCurrentPassword(c).Password }
+	return Passwords{of(r.Superuser), of(r.Replication), of(r.Rewind)}
+}
+
 // Conninfo combines an address with credentials. The password is in it.
 func (c Role) Conninfo(host string, port int, database string) postgres.Conninfo {
 	ci := postgres.Conninfo{}

@@ -42,7 +42,8 @@ type Stager struct {
 
 	renaming sync.Mutex // held by Switch, and while a directory is made unusable for it
 
-	mu      sync.Mutex // guards the next two
-	status  restore.Status
-	purpose restore.Purpose // of the last job
+	mu        sync.Mutex // guards the next three
+	status    restore.Status
+	purpose   restore.Purpose   // of the last job
+	passwords session.Passwords // when the last job began
 }

@@ -16,6 +16,9 @@ func (s *Stager) Status() restore.Status {
 	defer s.mu.Unlock()
 	status := s.status
 	status.State = cmp.Or(status.State, restore.Idle)
+	if status.Result.Satisfies != nil && s.passwords != s.Roles.Passwords() {
+		status.Result.Satisfies = nil // no member could log in with the passwords that the copy has
+	}
 	return status
 }
 
@@ -59,6 +62,7 @@ func (s *Stager) Begin(ctx context.Context, r restore.Request) (restore.Status, 
 	}
 	s.update(func(st *restore.Status) {
 		*st, s.purpose = restore.Status{State: restore.Working, ID: r.ID, Until: j.Until}, r.Purpose
+		s.passwords = s.Roles.Passwords()
 	})
 	s.inBackground(func(ctx context.Context) { s.finish(j.run(ctx)) })
 	return s.Status(), nil
