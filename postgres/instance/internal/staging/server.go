@@ -126,6 +126,10 @@ func (p *privateServer) settings() map[string]string {
 		"restore_command":        askAgent,
 		"recovery_target_action": "promote",
 	})
+	// PostgreSQL does not start unless both sizes hold two segments.
+	for name, defaultMB := range map[string]int{"min_wal_size": 80, "max_wal_size": 1024} {
+		s[name] = fmt.Sprintf("%dMB", max(defaultMB, 2*(j.control.WALSegmentSize>>20)))
+	}
 	if j.Purpose == restore.Follow {
 		s["recovery_target_action"] = "shutdown"
 	}
