@@ -166,11 +166,13 @@ var exemptRegisteredRival = newExemption("wait-rival-has-registered", "safety 3.
 var exemptShortenedFreeze = newExemption("exit-after-shortened-freeze", "C12",
 	"the simulator has ended a freeze early, but holds the agent's calls back until the planned end")
 
-// The history ends, because no command helps. No agent can notice the first two. In the others no
-// member has usable data.
+// The history ends, because no command helps. No agent can notice the first three. In the others
+// no member has usable data.
 var (
 	exemptDuplicateTimeline = newExemption("end-duplicate-timeline", "C9",
 		"a manual promotion that the winner could not know of")
+	exemptHiddenRollback = newExemption("end-rollback-hidden", "A12",
+		"a reverted leader leads again, and had not read the store before a standby behind its snapshot was promoted")
 	exemptReservationLost = newExemption("end-reservation-lost", "A8",
 		"the winner's agent started after the store had lost the reservation of the same timeline")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",

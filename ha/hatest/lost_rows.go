@@ -23,6 +23,7 @@ func (w *World) onPromoted(n *node) {
 	w.allowLeftBehindRows(n)
 	w.detectDuplicateTimeline(n)
 	w.detectLostReservation(n)
+	w.detectHiddenRollback(n)
 	w.checkMostRecentWAL(n)
 	w.checkLostRows(n)
 }

@@ -62,7 +62,7 @@ func (w *World) rollBackLeader(*node, time.Duration) {
 // host is not rebooted for that, so that its leader key still looks like its own.
 func (w *World) replaceDisk(n *node, data *pgmodel.Copy) {
 	w.acknowledgeCommits() // those that this disk has confirmed, while it still has them
-	n.lastFaultAt, w.replacedDisk = w.clock.Now, n
+	n.lastFaultAt, w.replacedDisk, w.isRollbackHidden = w.clock.Now, n, false
 	if n.killAgent(); w.rng.IntN(2) == 0 {
 		n.killHost()
 	}
@@ -96,6 +96,19 @@ func (w *World) hasSettledRows(n *node) bool {
 		}
 	}
 	return false
+}
+
+// detectHiddenRollback runs when n is promoted. A successor with less WAL than the snapshot of a
+// reverted leader overwrites the evidence in /status. If that leader's agent had not read it, and
+// the member leads again, the history ends: it has written its timeline twice (A12).
+func (w *World) detectHiddenRollback(n *node) {
+	switch r := w.replacedDisk; {
+	case r == nil || r.server.Observe().Replaced != nil || r.server.Observe().Restored:
+	case r == n && w.isRollbackHidden:
+		w.leaveToOperator(exemptHiddenRollback, n.name+" leads with a snapshot that its agent could not recognize")
+	case r != n && (r.agent == nil || r.agent.firstReadAt.IsZero()):
+		w.isRollbackHidden = n.server.Position().LSN <= r.server.Position().LSN
+	}
 }
 
 // noteRecoveredDisk ends the special state of replaced data once they have a commit that is new.

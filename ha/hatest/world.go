@@ -65,6 +65,8 @@ type World struct {
 	exempted     map[exemption]bool
 	baseBackup   *pgmodel.Copy // the last one; nil if none
 	replacedDisk *node         // its data were replaced, and have not caught up; nil if none
+	// isRollbackHidden says that nothing shows any more that replacedDisk was rolled back.
+	isRollbackHidden bool
 
 	steps, storeOps, guardsFired int
 	resets, remedies             int
