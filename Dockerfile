@@ -4,7 +4,7 @@ ARG PG_MAJOR=18
 # Named, because another release may sort text differently, which damages indexes.
 ARG DEBIAN=trixie
 
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .

@@ -124,10 +124,6 @@ bin/release/%/tanist:
 $(KUBERNETES) $(dir $(KUBERNETES))kubectl:
 	scripts/install-kubernetes $(CURDIR)/bin/kubernetes
 
-bin/linter/bin/golangci-lint: internal/tools/go.mod
-	scripts/install-linter $(CURDIR)/bin/linter
-	touch $@
-
 bin/minio/bin/minio:
 	scripts/install-minio $(CURDIR)/bin/minio
 

@@ -153,8 +153,8 @@ func TestStandbyReportsOnlyLastingFenceFailures(t *testing.T) {
 		&guard.RefusedError{Why: "it has fired", Fired: true}:               false,
 		&guard.RefusedError{Why: "there is no such process any more"}:       false,
 		&guard.RefusedError{Why: "/proc hides it", Advice: "remount /proc"}: true,
-		context.DeadlineExceeded:                false,
-		errors.New("no guard could be started"): true,
+		context.DeadlineExceeded:                                            false,
+		errors.New("no guard could be started"):                             true,
 	} {
 		s := situation(t, "me a\nlocal standby\nleader b", nil)
 		s.View.Lanes[ha.LaneFence] = ha.Flight{ID: 5, Since: s.Now, Name: "arm fence"}

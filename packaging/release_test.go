@@ -58,7 +58,7 @@ func TestSampleFile(t *testing.T) {
 }
 
 func TestOnlySigningRefusesAnOldToolchain(t *testing.T) {
-	for running, ok := range map[string]bool{"go1.26.0": false, "go1.99.0": true, "go1.99.1 X:some": true} {
+	for running, ok := range map[string]bool{"go1.27.0": false, "go1.99.0": true, "go1.99.1 X:some": true} {
 		if err := checkToolchain(running, "../go.mod"); (err == nil) != ok {
 			t.Errorf("%s: %v", running, err)
 		}

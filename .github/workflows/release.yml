@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x" # the newest, as go.mod's toolchain may lack the latest fixes
+          go-version: "1.27.x" # the newest, as go.mod's toolchain may lack the latest fixes
           check-latest: true
           cache: false
       - name: Build and test the files

@@ -60,9 +60,9 @@ formatting:
 export GOLANGCI_LINT_CACHE ?= $(CURDIR)/out/_lint-cache
 
 ## golangci-lint with the checks of go vet, go.mod, the import rules and the released API
-# It builds the linter. With LINTER=bin/linter/bin/golangci-lint, micromamba installs the same version.
+# It builds the linter, unless LINTER names one. That must have been built with this release of Go.
 lint: RECORD := out/lint.json
-lint: $(LINTER)
+lint:
 	@rm -f $(RECORD)
 	$(GO) mod tidy -diff
 	$(LARGE_HEAP) nice -n 19 $(or $(LINTER),$(GOTOOL) golangci-lint) run ./...

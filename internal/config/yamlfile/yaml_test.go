@@ -53,6 +53,20 @@ block: |
 	}
 }
 
+// Patroni and the released agents read these, although YAML 1.2 does not allow them. Version 4 of
+// the YAML library refuses them, which is why this package stays with version 3.
+func TestLenientSyntaxStaysReadable(t *testing.T) {
+	for text, want := range map[string]any{
+		"a: [x, z]# a comment": []any{"x", "z"},
+		"a: {b: -}":            map[string]any{"b": "-"},
+	} {
+		tree, _, err := Read("f.yml", []byte(text))
+		if err != nil || !cmp.Equal(tree.Values["a"], want) {
+			t.Errorf("%s: got %v, %v", text, tree, err)
+		}
+	}
+}
+
 func TestMalformedDocuments(t *testing.T) {
 	for _, c := range []struct{ name, doc, want string }{
 		{"empty", "", "f.yml: the file is empty; write `key: value` pairs, for example `scope: mycluster`"},

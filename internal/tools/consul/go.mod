@@ -1,6 +1,6 @@
 module github.com/tanist-ha/tanist/internal/tools/consul
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/hashicorp/consul
 
