@@ -133,7 +133,7 @@ func (c *Consul) addressFromEnv(s *document.Section, env environ, port int) {
 	scheme, host, ok := consulAddress(address, port)
 	if !ok {
 		s.Reader.Problems = append(s.Reader.Problems, Error{
-			Where: Where{Source: "environment", Key: "CONSUL_HTTP_ADDR"}, What: "not the address of a Consul agent",
+			Source: "environment", Key: "CONSUL_HTTP_ADDR", What: "not the address of a Consul agent",
 			Hint: "write HOST:PORT, http://HOST:PORT or https://HOST:PORT",
 		})
 	}

@@ -23,9 +23,9 @@ func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	if raw != nil {
 		if t, err = document.ClusterTree(raw); err != nil {
 			return s, &Error{
-				Where: Where{Source: document.SourceDynamic},
-				What:  err.Error(),
-				Hint:  "the current settings stay in effect",
+				Source: document.SourceDynamic,
+				What:   err.Error(),
+				Hint:   "the current settings stay in effect",
 			}
 		}
 	}

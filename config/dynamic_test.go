@@ -192,9 +192,9 @@ func TestSlots(t *testing.T) {
 	c := mustLoad(t, minimal)
 	const half = 30 * time.Minute
 	physical := func(name, kind string) ha.PermanentSlot {
-		return ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: name}, ClusterType: kind}
+		return ha.PermanentSlot{Name: name, ClusterType: kind}
 	}
-	logical := ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: "l", Database: "d", Plugin: "pgoutput"}}
+	logical := ha.PermanentSlot{Name: "l", Database: "d", Plugin: "pgoutput"}
 	for raw, want := range map[string]ha.SlotSettings{
 		`{}`:                     {TTL: half},
 		`{"member_slots_ttl":0}`: {},

@@ -34,7 +34,7 @@ type envVar struct {
 func knownEnv() []envVar {
 	var vars []envVar
 	add := func(prefix string, section []string, k envFormat, names string) {
-		for _, n := range strings.Fields(names) {
+		for n := range strings.FieldsSeq(names) {
 			vars = append(vars, envVar{prefix + n, append(slices.Clone(section), strings.ToLower(n)), k})
 		}
 	}
@@ -100,7 +100,7 @@ var storeVarFormats = func() map[string]envFormat {
 		asList: "HOSTS PORTS CHECKS SERVICE_TAGS RETRIABLE_HTTP_CODES",
 		asMap:  "LABELS SET_ACLS AUTH_DATA BOOTSTRAP_LABELS",
 	} {
-		for _, n := range strings.Fields(names) {
+		for n := range strings.FieldsSeq(names) {
 			m[n] = k
 		}
 	}
@@ -158,7 +158,7 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 			names[i] = envPrefix + v.name
 		}
 		warnings = append(warnings, Warning{
-			Where:   Where{Source: t.Source, Key: envPrefix + name},
+			Source: t.Source, Key: envPrefix + name,
 			What:    "unknown variable, it does nothing",
 			Hint:    document.DidYouMean(envPrefix+name, names),
 			Ignored: true, UnknownVariable: true,

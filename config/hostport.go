@@ -24,8 +24,8 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 		return HostPort{}, fmt.Errorf("%q holds %s", redact.Address(s), what)
 	}
 	host, text := s, ""
-	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") {
-		host, text = s[:i], s[i+1:]
+	if before, after, ok := strings.CutLast(s, ":"); ok && !strings.HasSuffix(s, "]") {
+		host, text = before, after
 	}
 	host = strings.TrimSpace(host)
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {

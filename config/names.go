@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -21,12 +22,7 @@ func isQuoted(text string) bool {
 		return false
 	}
 	ends := string([]rune{runes[0], runes[len(runes)-1]})
-	for _, pair := range quotePairs {
-		if ends == pair {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(quotePairs, ends)
 }
 
 // checkNames refuses names that make a cluster or a member look like another one. Spaces within a

@@ -76,9 +76,9 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 	if len(files) == 0 {
 		if o.Path != "" {
 			warnings = append(warnings, Warning{
-				Where: Where{Source: o.Path},
-				What:  "does not exist",
-				Hint:  "the environment alone is the configuration",
+				Source: o.Path,
+				What:   "does not exist",
+				Hint:   "the environment alone is the configuration",
 			})
 		}
 		if whole != "" {
@@ -87,9 +87,9 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 		}
 	} else if whole != "" {
 		warnings = append(warnings, Warning{
-			Where: Where{Source: "environment", Key: envPrefix + "CONFIGURATION"},
-			What:  "ignored",
-			Hint:  "it is read only if there is no file",
+			Source: "environment", Key: envPrefix + "CONFIGURATION",
+			What: "ignored",
+			Hint: "it is read only if there is no file",
 		})
 	}
 	source := o.Path
@@ -130,9 +130,9 @@ func noConfigurationError(path string) error {
 		}
 	}
 	return &Error{
-		Where: Where{Source: path},
-		What:  "no such file or directory, and no PATRONI_* variable is set",
-		Hint:  "check the path",
+		Source: path,
+		What:   "no such file or directory, and no PATRONI_* variable is set",
+		Hint:   "check the path",
 	}
 }
 
@@ -166,9 +166,9 @@ func listFiles(path string) ([]string, error) {
 	}
 	if len(files) == 0 {
 		return nil, &Error{
-			Where: Where{Source: path},
-			What:  "the directory holds no *.yml and no *.yaml file",
-			Hint:  "",
+			Source: path,
+			What:   "the directory holds no *.yml and no *.yaml file",
+			Hint:   "",
 		}
 	}
 	slices.Sort(files)
@@ -178,8 +178,7 @@ func listFiles(path string) ([]string, error) {
 // osErrorText returns the operating system's error without the path, which the message already
 // names.
 func osErrorText(err error) string {
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno.Error()
 	}
 	return err.Error()

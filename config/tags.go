@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -92,10 +93,8 @@ func intendedTag(name string) string {
 	plain := func(s string) []rune {
 		return []rune(strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(s)))
 	}
-	for _, tag := range knownTags {
-		if name == tag {
-			return ""
-		}
+	if slices.Contains(knownTags, name) {
+		return ""
 	}
 	for _, tag := range knownTags {
 		if new(document.EditDistance).Distance(plain(name), plain(tag), 2) < 2 {

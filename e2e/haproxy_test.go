@@ -28,8 +28,7 @@ func (c *cluster) startHAProxy(keep func(listener string) bool) *testcluster.HAP
 	ctx, cancel := c.ctx()
 	defer cancel()
 	h, err := c.StartHAProxy(ctx, text, keep)
-	var missing *testcluster.MissingError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*testcluster.MissingError](err); ok {
 		pgtest.Missing(c.t, missing.Error())
 	}
 	c.must(err)

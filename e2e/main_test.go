@@ -81,8 +81,7 @@ func newCluster(t testing.TB, o testcluster.Options) *cluster {
 		privilege.NeedNetworks(t)
 	}
 	tc, err := testcluster.New(t.Context(), o)
-	var missing *testcluster.MissingError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*testcluster.MissingError](err); ok {
 		pgtest.Missing(t, missing.Error())
 	}
 	if err != nil {

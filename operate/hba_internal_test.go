@@ -9,7 +9,7 @@ import (
 // A rule that fails its test must go again, even if other commands have changed the list since.
 func TestRevertKeepsOtherChanges(t *testing.T) {
 	rules := func(names string) (all []string) {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			all = append(all, "local "+name+" all peer")
 		}
 		return all

@@ -128,11 +128,11 @@ func parseConnURL(s string) (Conninfo, error) {
 			c[key] = v
 		}
 	}
-	if at := strings.LastIndexByte(authority, '@'); at >= 0 {
-		user, password, _ := strings.Cut(authority[:at], ":")
+	if login, hosts, ok := strings.CutLast(authority, "@"); ok {
+		user, password, _ := strings.Cut(login, ":")
 		set("user", user)
 		set("password", password)
-		authority = authority[at+1:]
+		authority = hosts
 	}
 	var hosts, ports []string
 	for hp := range strings.SplitSeq(authority, ",") {
@@ -166,10 +166,8 @@ func splitHostPort(s string) (host, port string) {
 			return s[1:end], strings.TrimPrefix(s[end+1:], ":")
 		}
 	}
-	if i := strings.LastIndexByte(s, ':'); i >= 0 {
-		return s[:i], s[i+1:]
-	}
-	return s, ""
+	host, port, _ = strings.CutLast(s, ":")
+	return host, port
 }
 
 // MemberURL is the address under which a member publishes its server: postgres://host:port/dbname.

@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -157,12 +158,8 @@ func TestControlledValues(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			want := map[string]string{}
-			for k, v := range defaults {
-				want[k] = v
-			}
-			for k, v := range tt.changed {
-				want[k] = v
-			}
+			maps.Copy(want, defaults)
+			maps.Copy(want, tt.changed)
 			got, err := postgres.ControlledValues(tt.given)
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("values (-want +got):\n%s", diff)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -177,9 +178,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil {
 		headers = policy.httpsHeaders
 	}
-	for k, v := range headers {
-		w.Header()[k] = v
-	}
+	maps.Copy(w.Header(), headers)
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if rt, ok := h.routes[routeKey{r.Method, name}]; ok {
 		if rt.protection == guarded || rt.protection == returnsKeys && policy.access.GuardKeys {

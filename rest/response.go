@@ -93,8 +93,7 @@ func readJSONObject(w http.ResponseWriter, r *http.Request) (raw []byte, ok bool
 		return nil, false
 	}
 	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
-	var tooLarge *http.MaxBytesError
-	if errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		why := fmt.Sprintf("the body is larger than %d bytes", tooLarge.Limit)
 		writeErrorPage(w, http.StatusRequestEntityTooLarge, why)
 		return nil, false

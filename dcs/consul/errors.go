@@ -58,8 +58,7 @@ func classifyError(err error) (v errorClass, responded bool, shown error) {
 	if isPermanentConnError(err) {
 		v = refusedNoEffect
 	}
-	var greeting *reach.GreetingError
-	if errors.As(err, &greeting) {
+	if greeting, ok := errors.AsType[*reach.GreetingError](err); ok {
 		return v, false, greeting // without net/http's wrapping
 	}
 	return v, false, connection.Err

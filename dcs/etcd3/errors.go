@@ -128,8 +128,8 @@ func readableError(ctx context.Context, err error) error {
 		return etcd
 	}
 	text := s.Message()
-	if i := strings.LastIndex(text, "desc = "); i >= 0 {
-		text = text[i+len("desc = "):]
+	if _, description, ok := strings.CutLast(text, "desc = "); ok {
+		text = description
 	}
 	return &remoteError{text: strings.Trim(text, `"`), err: err}
 }

@@ -214,13 +214,11 @@ func (p *pool) connect(ctx context.Context, candidates []*endpoint, grown <-chan
 	defer cancel()
 	up := make(chan *endpoint, len(candidates))
 	for i, ep := range candidates {
-		p.wg.Add(1)
-		go func() {
-			defer p.wg.Done()
+		p.wg.Go(func() {
 			if awaitConnected(waiting, ep.conn, time.Duration(i/2)*redialInterval/2+time.Duration(i%2)*headStart) {
 				up <- ep
 			}
-		}()
+		})
 	}
 	select {
 	case ep := <-up:

@@ -26,8 +26,7 @@ func Example() {
 	defer cancel()
 	client := dcs.NewClient(b, dcs.Options{Scope: "main", Name: "node1"})
 	_, err = client.Load(ctx)
-	var problem *dcs.StoreError
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*dcs.StoreError](err); ok {
 		fmt.Println(errors.Is(err, dcs.ErrUnavailable), problem.Hint)
 	}
 	// Output: true nothing listens there: is ZooKeeper running?

@@ -89,11 +89,11 @@ func fill(rng *rand.Rand, v reflect.Value, depth int) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(rng, v.Elem(), depth)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).Type() != reflect.PointerTo(v.Type()) {
-				fill(rng, v.Field(i), depth)
+		for _, field := range v.Fields() {
+			if field.Type() != reflect.PointerTo(v.Type()) {
+				fill(rng, field, depth)
 			} else if depth <= 3 { // a linked list has to end
-				fill(rng, v.Field(i), depth+1)
+				fill(rng, field, depth+1)
 			}
 		}
 	case reflect.Array:

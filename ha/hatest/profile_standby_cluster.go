@@ -185,8 +185,8 @@ func (n *node) mayStart() bool {
 // hasSettledWAL reports whether a server has the last row that the source wrote a while ago.
 func (w *World) hasSettledWAL(s, source *pgmodel.Server) bool {
 	log := source.Log()
-	for i := len(log) - 1; i >= 0; i-- {
-		if r := log[i]; r.Row > 0 && w.clock.Now.Sub(w.rows[r.Row-1].at) > rowSettleTime {
+	for _, r := range slices.Backward(log) {
+		if r.Row > 0 && w.clock.Now.Sub(w.rows[r.Row-1].at) > rowSettleTime {
 			return s.Has(r)
 		}
 	}

@@ -57,9 +57,7 @@ func runSeeds(first, n uint64, options func(seed uint64) Options, done func(seed
 	var next atomic.Uint64
 	var enough atomic.Bool
 	for range runtime.GOMAXPROCS(0) {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for !enough.Load() {
 				i := next.Add(1) - 1
 				if i >= n {
@@ -74,7 +72,7 @@ func runSeeds(first, n uint64, options func(seed uint64) Options, done func(seed
 				}
 				mu.Unlock()
 			}
-		}()
+		})
 	}
 	wg.Wait()
 }

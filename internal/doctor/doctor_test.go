@@ -142,7 +142,7 @@ func TestWatchTriesMembersInTurn(t *testing.T) {
 		m, node, _ := newMember()
 		logins, want := &loginLog{to: map[string]int{}}, map[string]int{}
 		m.Server, node.status.Name, node.status.Cluster.Members = logins, c.self, nil
-		for _, name := range strings.Split("abcdefghijklmno"[:c.members], "") {
+		for name := range strings.SplitSeq("abcdefghijklmno"[:c.members], "") {
 			node.status.Cluster.Members = append(node.status.Cluster.Members, running(name))
 			want[name] = 2 // at first sight, and in its turn
 		}

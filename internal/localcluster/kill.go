@@ -61,7 +61,7 @@ func children(pid int) (pids []int) {
 		if err != nil {
 			continue
 		}
-		for _, field := range strings.Fields(string(raw)) {
+		for field := range strings.FieldsSeq(string(raw)) {
 			if pid, err := strconv.Atoi(field); err == nil {
 				pids = append(pids, pid)
 			}

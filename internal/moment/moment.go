@@ -61,7 +61,7 @@ func splitWeekdayAndZone(text string) (plain, weekday, zone string) {
 	text = isoT.ReplaceAllString(strings.ToUpper(text), "$1 $2")
 	text = comma.ReplaceAllString(letterAfterDigit.ReplaceAllString(text, "$1 $2"), "$1")
 	var rest []string
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		switch {
 		case weekday == "" && isWeekday(word):
 			weekday = word

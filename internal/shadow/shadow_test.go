@@ -32,8 +32,8 @@ func TestNothingToWriteWith(t *testing.T) {
 	}
 	for port, want := range reads {
 		var has []string
-		for i := range port.NumMethod() {
-			has = append(has, port.Method(i).Name)
+		for method := range port.Methods() {
+			has = append(has, method.Name)
 		}
 		if !slices.Equal(has, want) {
 			t.Errorf("%s has the methods %v, want %v", port, has, want)
@@ -43,8 +43,8 @@ func TestNothingToWriteWith(t *testing.T) {
 		reflect.TypeFor[ha.Clock](), reflect.TypeFor[ha.Recorder](), reflect.TypeFor[ha.Parse](),
 		reflect.TypeFor[*slog.Logger](), reflect.TypeFor[string](),
 	}
-	for i := range reflect.TypeFor[Config]().NumField() {
-		if f := reflect.TypeFor[Config]().Field(i); reads[f.Type] == nil && !slices.Contains(harmless, f.Type) {
+	for f := range reflect.TypeFor[Config]().Fields() {
+		if f := f; reads[f.Type] == nil && !slices.Contains(harmless, f.Type) {
 			t.Errorf("Config.%s is a %s, of which it is not known that it only reads", f.Name, f.Type)
 		}
 	}

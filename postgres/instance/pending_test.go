@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -14,12 +15,8 @@ import (
 // changed.
 func withLimits(s postgres.Settings, maxConnections, sharedBuffers string) postgres.Settings {
 	params, controlled := map[string]string{}, map[string]string{}
-	for k, v := range s.Parameters {
-		params[k] = v
-	}
-	for k, v := range s.Controlled {
-		controlled[k] = v
-	}
+	maps.Copy(params, s.Parameters)
+	maps.Copy(controlled, s.Controlled)
 	params["shared_buffers"], controlled["max_connections"] = sharedBuffers, maxConnections
 	s.Parameters, s.Controlled = params, controlled
 	return s

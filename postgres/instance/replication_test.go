@@ -112,9 +112,7 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 	n.sql("CREATE TABLE IF NOT EXISTS public.load (n int)")
 	var clients sync.WaitGroup
 	for range 8 {
-		clients.Add(1)
-		go func() {
-			defer clients.Done()
+		clients.Go(func() {
 			ctx, cancel := testContext()
 			defer cancel()
 			conn, err := n.localConn.Connect(ctx, session.NoTimeout)
@@ -124,7 +122,7 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 			defer sqlresult.Close(conn)
 			for conn.Exec(ctx, "INSERT INTO public.load VALUES (1)") == nil {
 			}
-		}()
+		})
 	}
 	n.eventually("rows", func(postgres.Observation) bool {
 		return n.sql("SELECT count(*) > 100 FROM public.load") == "t"

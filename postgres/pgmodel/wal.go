@@ -71,8 +71,7 @@ func (s *Server) switchSegment() {
 // pages.
 func (s *Server) restartpoint() {
 	min, changed, performed := s.minRecovery.LSN, false, false
-	for i := len(s.wal) - 1; i >= 0; i-- {
-		r := s.wal[i]
+	for _, r := range slices.Backward(s.wal) {
 		changed = changed || (r.lsn > min && r.changesPages())
 		if r.Row == recordCheckpoint && r.lsn-recordSize > s.checkpoint {
 			s.checkpoint, s.controlTL, performed = r.lsn-recordSize, r.tl, true

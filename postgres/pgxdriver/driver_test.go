@@ -81,8 +81,7 @@ func format(rows [][]*string) string {
 }
 
 func code(err error) string {
-	var e *postgres.ServerError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*postgres.ServerError](err); ok {
 		return e.Code
 	}
 	return ""

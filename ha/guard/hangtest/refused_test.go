@@ -67,8 +67,7 @@ func agentMain(target string) {
 	}
 	later := clock.Now().Add(time.Hour)
 	err = g.Arm(context.Background(), ha.FenceOrder{Postmaster: &p, Fast: later, Quit: later, Kill: later})
-	var refused *guard.RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*guard.RefusedError](err); ok {
 		fmt.Println(refused.Why, "hint:", refused.Hint())
 		return
 	}

@@ -32,7 +32,7 @@ var readOnly = map[string][]string{
 func TestToolChangesClustersOnlyThroughOperate(t *testing.T) {
 	dir := filepath.Join(root, "cmd", "tanistctl")
 	fset, sources := token.NewFileSet(), map[string][]byte{}
-	for _, name := range strings.Fields(goListTool(t, `{{join .GoFiles " "}}`)) {
+	for name := range strings.FieldsSeq(goListTool(t, `{{join .GoFiles " "}}`)) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)

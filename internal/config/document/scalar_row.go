@@ -31,8 +31,8 @@ func topic(name string, rows ...Scalar) []Scalar {
 // row is a setting at path, which is KEY or SECTION.KEY.
 func row[T bool | string | int64](path, kind string, def T, description string, value func() T) Scalar {
 	r := Scalar{Key: path, Type: kind, Description: description, Value: func() any { return value() }}
-	if dot := strings.LastIndex(path, "."); dot >= 0 {
-		r.Section, r.Key = path[:dot], path[dot+1:]
+	if section, key, ok := strings.CutLast(path, "."); ok {
+		r.Section, r.Key = section, key
 	}
 	if shown := fmt.Sprint(def); shown != "" {
 		r.Default = "`" + shown + "`"

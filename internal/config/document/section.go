@@ -261,7 +261,7 @@ func (s *Section) Texts(key string) []string {
 func (s *Section) Words(key string) []string {
 	if v, ok := s.Get(key).(string); ok {
 		var out []string
-		for _, w := range strings.Split(v, ",") {
+		for w := range strings.SplitSeq(v, ",") {
 			if w = strings.TrimSpace(w); w != "" {
 				out = append(out, w)
 			}

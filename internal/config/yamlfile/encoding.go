@@ -32,11 +32,11 @@ func checkEncoding(data []byte) ([]byte, error) {
 			line++
 		case c == 0, c == utf8.RuneError && size == 1: // zero bytes are typical of UTF-16 and UTF-32
 			return nil, &document.Error{
-				Where: document.Where{Line: line}, What: "not UTF-8", Hint: "save the file as UTF-8",
+				Line: line, What: "not UTF-8", Hint: "save the file as UTF-8",
 			}
 		case c < ' ' && c != '\t' && c != '\r', c == 0x7f:
 			what := fmt.Sprintf("holds the control character U+%04X", c)
-			return nil, &document.Error{Where: document.Where{Line: line}, What: what, Hint: "remove it"}
+			return nil, &document.Error{Line: line, What: what, Hint: "remove it"}
 		}
 		at += size
 	}

@@ -32,5 +32,5 @@ func Unreadable(path string, err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno // without the path, which the message already names
 	}
-	return &document.Error{Where: document.Where{Source: path}, What: "cannot be read: " + err.Error(), Hint: hint}
+	return &document.Error{Source: path, What: "cannot be read: " + err.Error(), Hint: hint}
 }

@@ -110,7 +110,7 @@ func cutSign(s string) (rest string, negative bool) {
 
 func parseSexagesimal(s string) (float64, bool) {
 	var sum float64
-	for _, part := range strings.Split(s, ":") {
+	for part := range strings.SplitSeq(s, ":") {
 		f, err := strconv.ParseFloat(part, 64)
 		if err != nil {
 			return 0, false

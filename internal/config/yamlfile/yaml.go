@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"sort"
@@ -51,9 +52,9 @@ func Read(source string, data []byte) (*document.Tree, []document.Warning, error
 			what, line = "the top level is not a mapping but "+describeNode(root), root.Line
 		}
 		return nil, nil, &document.Error{
-			Where: document.Where{Source: source, Line: line},
-			What:  what,
-			Hint:  "write `key: value` pairs, for example `scope: mycluster`",
+			Source: source, Line: line,
+			What: what,
+			Hint: "write `key: value` pairs, for example `scope: mycluster`",
 		}
 	}
 	v, _ := r.readValue(root, nil, 0)
@@ -105,9 +106,9 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 			return nil, err
 		}
 		return nil, &document.Error{
-			Where: document.Where{Line: second.Line},
-			What:  "a second document begins here, and only one is read",
-			Hint:  "remove the line `---`, or what follows it",
+			Line: second.Line,
+			What: "a second document begins here, and only one is read",
+			Hint: "remove the line `---`, or what follows it",
 		}
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) == 0 {
@@ -128,31 +129,30 @@ var (
 
 // syntaxError makes a message of the library's error. It quotes nothing of the file.
 func syntaxError(source string, data []byte, err error) error {
-	var own *document.Error
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*document.Error](err); ok {
 		own.Source = source
 		return own
 	}
 	if anchor := yamlAnchor.FindStringSubmatch(err.Error()); anchor != nil {
 		before, _, _ := bytes.Cut(data, []byte("*"+anchor[1]))
 		return &document.Error{
-			Where: document.Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))},
-			What:  "a value begins with *, which YAML reads as an alias",
-			Hint:  "put the text in quotes",
+			Source: source, Line: 1 + bytes.Count(before, []byte("\n")),
+			What: "a value begins with *, which YAML reads as an alias",
+			Hint: "put the text in quotes",
 		}
 	}
 	m, line := yamlLine.FindStringSubmatch(err.Error()), lineOfMistake(data, err)
 	if what := invisibleCharNear(data, line); what != "" {
 		return &document.Error{
-			Where: document.Where{Source: source, Line: line},
-			What:  "not YAML: " + m[2],
+			Source: source, Line: line,
+			What: "not YAML: " + m[2],
 			Hint: "that line or the one before holds " + what +
 				", as text from a web page does: retype it",
 		}
 	}
 	return &document.Error{
-		Where: document.Where{Source: source, Line: line},
-		What:  "not YAML: " + m[2],
+		Source: source, Line: line,
+		What: "not YAML: " + m[2],
 		Hint: "look for a tab, a missing space after a " +
 			"colon, or an open quote at that line or the one before",
 	}
@@ -354,15 +354,13 @@ func (r *yamlReader) applyMergeKey(n *yaml.Node, path []string, depth int, m map
 	if n.Kind == yaml.SequenceNode {
 		sources = n.Content
 	}
-	for i := len(sources) - 1; i >= 0; i-- {
-		v, ok := r.readValue(sources[i], path, depth+1)
+	for _, source := range slices.Backward(sources) {
+		v, ok := r.readValue(source, path, depth+1)
 		from, isMap := v.(map[string]any)
 		if ok && !isMap {
 			r.fail(n, path, "`<<` requires a mapping", "")
 		}
-		for k, e := range from {
-			m[k] = e
-		}
+		maps.Copy(m, from)
 	}
 }
 

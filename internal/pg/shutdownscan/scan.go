@@ -91,10 +91,8 @@ func (l *Scan) sharesServingChild(other *Scan) bool {
 		return true
 	}
 	for _, a := range l.serving[:l.servingLen] {
-		for _, b := range other.serving[:other.servingLen] {
-			if a == b {
-				return true
-			}
+		if slices.Contains(other.serving[:other.servingLen], a) {
+			return true
 		}
 	}
 	return false

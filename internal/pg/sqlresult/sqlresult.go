@@ -178,8 +178,7 @@ func Close(conn postgres.Conn) {
 
 // Code returns the SQLSTATE of a server error, or "" for any other error.
 func Code(err error) string {
-	var se *postgres.ServerError
-	if errors.As(err, &se) {
+	if se, ok := errors.AsType[*postgres.ServerError](err); ok {
 		return se.Code
 	}
 	return ""

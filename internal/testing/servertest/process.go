@@ -44,8 +44,7 @@ func newProcess(program string, s launcher.Server) Process {
 // or fails if CI is set.
 func EndIfMissing(t testing.TB, err error) {
 	t.Helper()
-	var missing *testtools.MissingError
-	if errors.As(err, &missing) {
+	if _, ok := errors.AsType[*testtools.MissingError](err); ok {
 		pgtest.Missing(t, err.Error())
 	}
 }

@@ -5,6 +5,7 @@ package testcluster
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -26,9 +27,7 @@ func BaseConfig(c *Cluster, n *Node) (map[string]any, error) {
 			"parameters":    map[string]any{"max_connections": 100, "wal_log_hints": "on"},
 		},
 	}
-	for k, v := range c.Dynamic {
-		dcs[k] = v
-	}
+	maps.Copy(dcs, c.Dynamic)
 	network := "127.0.0.0/8"
 	if c.Layout == Namespaces {
 		network = nodeAddressPrefix + "0/24"

@@ -37,7 +37,7 @@ func (cf *Files) firstLink(path string) (name string) {
 	if err != nil || inside == "." || !filepath.IsLocal(inside) {
 		return ""
 	}
-	for _, part := range strings.Split(inside, "/") {
+	for part := range strings.SplitSeq(inside, "/") {
 		if name = filepath.Join(name, part); isLink(cf.Data.Under(name)) {
 			return name
 		}

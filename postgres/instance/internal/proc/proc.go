@@ -203,7 +203,7 @@ func Children(pid int) []int {
 	raw, err := os.ReadFile(procPath(pid, filepath.Join("task", strconv.Itoa(pid), "children")))
 	if err == nil {
 		var pids []int
-		for _, f := range strings.Fields(string(raw)) {
+		for f := range strings.FieldsSeq(string(raw)) {
 			if n, err := strconv.Atoi(f); err == nil {
 				pids = append(pids, n)
 			}

@@ -70,7 +70,7 @@ func (d *LocalConn) PreferredAddress() (host string, port int) {
 func (d *LocalConn) localHosts() []string {
 	var hosts []string
 	loopback := false
-	for _, a := range strings.Split(d.Listen, ",") {
+	for a := range strings.SplitSeq(d.Listen, ",") {
 		switch a = strings.TrimSpace(a); a {
 		case "*", "0.0.0.0", "localhost":
 			loopback = true

@@ -24,7 +24,7 @@ func (k *Manager) Load() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		k.Log.Warn("the record of the replication slots that were created here cannot be read", "error", err)
 	}
-	for _, name := range strings.Fields(string(raw)) {
+	for name := range strings.FieldsSeq(string(raw)) {
 		k.createdHere[name] = true
 	}
 }
