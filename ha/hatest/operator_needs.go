@@ -48,6 +48,10 @@ func (d duty) needOfElection() *need {
 	if d.source != nil && d.lagsBehindIncompleteCopy() {
 		return d.electionNeed("the newest copy is incomplete, and all others lag too far")
 	}
+	if best, _ := d.bestCompleteCopy(); d.followsSource() && len(d.manualPromotions) > 0 && best != nil &&
+		d.lagsBehindStatus(best) {
+		return d.electionNeed("/status has the position of a promotion by hand, which a rewind has undone")
+	}
 	if r := d.keys.CurrentRestore(); r != nil && !d.keys.LedSinceRestore() { // no other member is elected
 		if d.node(r.Member).server.Observe().Replaced == nil || d.keys.Sync == nil {
 			return nil
@@ -130,10 +134,12 @@ func (d duty) wasStoppedBeforeLostPrimary(n *node) bool {
 // its copy stays incomplete, and the best of the other members lacks too much to lead.
 func (d duty) lagsBehindIncompleteCopy() bool {
 	best, hasIncomplete := d.bestCompleteCopy()
-	if best == nil || !hasIncomplete {
-		return false
-	}
-	at, status := best.server.Position(), d.keys.Status
+	return best != nil && hasIncomplete && d.lagsBehindStatus(best)
+}
+
+// lagsBehindStatus reports whether n lacks too much of the position in /status to lead.
+func (d duty) lagsBehindStatus(n *node) bool {
+	at, status := n.server.Position(), d.keys.Status
 	return uint32(at.Timeline) < status.Timeline || int64(status.Optime)-int64(at.LSN) > d.set.MaximumLagOnFailover
 }
 
