@@ -26,7 +26,8 @@ import (
 // The primary's address replaces the host and port of the connection string. Those are used only if
 // no member names a primary within cfg.HoldTimeout of the start. The TLS settings are those of the
 // string's first host, and certificates are verified against the primary's host. So that must not
-// be a Unix socket, which is the default: pgx ignores sslmode for it.
+// be a Unix socket, which is the default: pgx ignores sslmode for it. With sslmode=verify-ca, set
+// sslrootcert: without it, pgx demands a certificate for the string's first host.
 func Configure(ctx context.Context, pool *pgxpool.Config, cfg route.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return fmt.Errorf("follow the primary: %w", err)
@@ -114,7 +115,7 @@ func (g *gate) hookUse(pool *pgxpool.Config) {
 }
 
 // direct points cfg at address, unless that is empty. It keeps the first host's attempts, such as
-// the two of sslmode=prefer.
+// the two of sslmode=prefer. cfg is the pool's copy for one connection.
 func direct(cfg *pgconn.Config, address string) error {
 	if address == "" {
 		return nil
@@ -130,7 +131,7 @@ func direct(cfg *pgconn.Config, address string) error {
 		if f.Host != cfg.Host || f.Port != cfg.Port {
 			continue
 		}
-		secure := f.TLSConfig.Clone()
+		secure := f.TLSConfig // not a clone: pgx finds the client certificate by this pointer
 		if secure != nil && secure.ServerName == cfg.Host {
 			secure.ServerName = host
 		}

@@ -1,9 +1,12 @@
 package pgxroute
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -14,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 	"github.com/tanist-ha/tanist/route"
 )
 
@@ -138,6 +142,36 @@ func TestDirect(t *testing.T) {
 			t.Errorf("%s: %q, want %q", conninfo, got, want)
 		}
 	}
+}
+
+func TestDirectKeepsTheClientCertificate(t *testing.T) {
+	ca, err := testcert.New(t.TempDir(), "ca")
+	must(t, err)
+	files, err := ca.Issue("app")
+	must(t, err)
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	must(t, err)
+	pool, err := pgconn.ParseConfig("host=a sslmode=require sslcert=" + files.Cert + " sslkey=" + files.Key)
+	must(t, err)
+	cfg := pool.Copy()
+	must(t, direct(cfg, "127.0.0.1:2"))
+	client, server := net.Pipe()
+	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) { return client, nil }
+	handshake := make(chan error, 1)
+	go func() {
+		defer server.Close()
+		_, errRequest := io.ReadFull(server, make([]byte, 8)) // the SSLRequest
+		_, errAnswer := server.Write([]byte("S"))
+		secure := tls.Server(server, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert})
+		if err := cmp.Or(errRequest, errAnswer, secure.Handshake()); err != nil {
+			handshake <- err
+		} else if len(secure.ConnectionState().PeerCertificates) == 0 {
+			handshake <- errors.New("the client has sent no certificate")
+		}
+		close(handshake)
+	}()
+	_, _ = pgconn.ConnectConfig(t.Context(), cfg) // it fails, because the server ends after the handshake
+	must(t, <-handshake)
 }
 
 func TestGateRefuses(t *testing.T) {
