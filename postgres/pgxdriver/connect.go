@@ -113,7 +113,6 @@ func buildConfig(p postgres.ConnectParams) (*pgconn.Config, error) {
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), err)
 	}
 	wrapVerificationErrors(config)
-	normalizeSCRAMPassword(config)
 	maps.Copy(config.RuntimeParams, p.Session)
 	if p.Replication {
 		config.RuntimeParams["replication"] = "true"
