@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/agent/patroni"
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
+	"github.com/tanist-ha/tanist/cmd/internal/usage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
@@ -83,6 +84,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	generating.addTo(root)
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ), routeCommand())
 	root.AddCommand(initCommand(environ), joinCommand(), manpage.Command("tanistctl"))
+	usage.ShortenSwitches(root)
 	return root
 }
 

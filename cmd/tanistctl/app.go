@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
+	"github.com/tanist-ha/tanist/cmd/internal/usage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/config/wire"
@@ -97,6 +98,7 @@ func (a *app) root() *cobra.Command {
 			return errors.Join(cmd.Help(), &usageError{cmd, errors.New("missing command")})
 		},
 	}
+	usage.ShortenSwitches(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd, err} })
 	f := root.Flags()
 	f.StringVarP(&a.configFile, "config-file", "c", "",

@@ -25,14 +25,7 @@ func (v checkedValue) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	err = v.Value.Set(text)
-	switch {
-	case errors.Is(err, strconv.ErrRange):
-		return errors.New("the number is out of range")
-	case errors.Is(err, strconv.ErrSyntax):
-		return errors.New("it must be a number")
-	}
-	return err
+	return v.Value.Set(text)
 }
 
 // narrowingFlags restrict what a command acts on. An empty value, as from an unset shell variable,
