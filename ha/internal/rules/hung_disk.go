@@ -59,8 +59,9 @@ func isFitForManualFailover(v *state.View, f *dcs.Failover) bool {
 // lagsTooFar reports whether a member's last answer is further behind the position that we have
 // published than maximum_lag_on_failover.
 func lagsTooFar(v *state.View, name string) bool {
-	notYetRead := max(int64(v.Lease.Internal.Optime)-int64(v.Store.Cluster.Status.Optime), 0)
-	return lagOf(v, v.Peers[name].Answer.Position)+notYetRead > v.Settings.MaximumLagOnFailover
+	c := v.Store.Cluster
+	c.Status.Optime = max(c.Status.Optime, v.Lease.Internal.Optime)
+	return lagOf(&c, v.Peers[name].Answer.Position) > v.Settings.MaximumLagOnFailover
 }
 
 // hasNothingToServe reports whether our server is down, was told to stop, or is not promoted yet.

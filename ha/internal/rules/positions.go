@@ -38,13 +38,13 @@ func hasWALOfRenewedProof(v *state.View) bool {
 // not count, however long it is.
 func lagBehindLastLeader(v *state.View) int64 {
 	self, _ := state.LocalPosition(&v.Local)
-	return lagOf(v, self)
+	return lagOf(&v.Store.Cluster, self)
 }
 
 // lagOf is lagBehindLastLeader for any position.
-func lagOf(v *state.View, p postgres.Position) int64 {
+func lagOf(c *dcs.Cluster, p postgres.Position) int64 {
 	ours, shared := uint32(p.Timeline), uint64(p.LSN)
-	c, history := &v.Store.Cluster, lastLeadersHistory(v)
+	history := lastLeadersHistory(c)
 	n := len(history)
 	if n > 0 && ours != 0 && (ours <= history[n-1].Timeline || ours < c.Status.Timeline) {
 		// A timeline that a failover has abandoned has no line. It shares nothing with the leader's
@@ -65,17 +65,11 @@ func lagOf(v *state.View, p postgres.Position) int64 {
 // not. Its timeline may be newer than ours, but the last leader has not continued it.
 func lagsOnAbandonedTimeline(v *state.View, theirs postgres.Position) bool {
 	c, limit := &v.Store.Cluster, v.Settings.MaximumLagOnFailover
-	return uint32(theirs.Timeline) < c.Status.Timeline && lagOf(v, theirs) > limit && lagBehindLastLeader(v) <= limit
+	return uint32(theirs.Timeline) < c.Status.Timeline && lagOf(c, theirs) > limit && lagBehindLastLeader(v) <= limit
 }
 
-// lastLeadersHistory lists the switches that led to the position in /status. A standby leader
-// publishes neither a timeline nor its switches. /history is then from before the demotion of the
-// cluster, which may have undone those switches.
-func lastLeadersHistory(v *state.View) dcs.History {
-	c := &v.Store.Cluster
-	if v.Settings.StandbyCluster && c.Status.Timeline == 0 {
-		return nil
-	}
+// lastLeadersHistory lists the switches that led to the position in /status.
+func lastLeadersHistory(c *dcs.Cluster) dcs.History {
 	last := c.Status.Switches
 	if len(last) == 0 {
 		return c.History

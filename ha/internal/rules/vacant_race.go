@@ -143,7 +143,7 @@ func whyAheadMemberWaits(v *state.View, r *race) string {
 	case c.Member(r.ahead) == nil:
 		return ", but it is not registered in the DCS" +
 			failoverHint(v, "if "+r.ahead+" cannot reach the DCS again", "its additional commits")
-	case lagOf(v, r.aheadPosition) > limit && lagBehindLastLeader(v) <= limit:
+	case lagOf(c, r.aheadPosition) > limit && lagBehindLastLeader(v) <= limit:
 		return ", but its timeline is missing too many commits of the last leader" +
 			failoverHint(v, "to keep those commits", "the commits on the timeline of "+r.ahead)
 	case awaited == v.Self.Name && !v.Local.LowerBound.IsZero():
@@ -262,7 +262,7 @@ func vacantListedFirst(now time.Time, v *state.View) Verdict {
 // This always applies to a former primary that is still running, and to standbys if check_timeline
 // is set.
 func vacantTimeline(now time.Time, v *state.View) Verdict {
-	newest := state.LastTimeline(lastLeadersHistory(v))
+	newest := state.LastTimeline(lastLeadersHistory(&v.Store.Cluster))
 	self, _ := state.LocalPosition(&v.Local)
 	if v.Settings.StandbyCluster || self.Timeline >= newest || self.Timeline == 0 {
 		return pass("no newer timeline is known")
