@@ -23,6 +23,8 @@ var (
 		"the store lost maintenance mode, and a member did not know who led in it, or an operator named the winner")
 	exemptStartAfterRestore = newExemption("primary-after-restore-of-store", "A8",
 		"the winner's agent started after the restore, while the last leader was cut off; for W after the restore")
+	exemptStartAfterWipe = newExemption("primary-after-wipe-in-failsafe", "A8",
+		"the leader is cut off in failsafe mode, and all other agents first read the store after its wipe")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
 		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
 )

@@ -121,7 +121,8 @@ func (w *World) isOutdated(key *dcs.Sync) bool {
 
 // endsByLostKeys ends the history if x and y both write after a loss of keys that is exempt.
 func (w *World) endsByLostKeys(x, y *node) bool {
-	return w.endsByUnknownTTL(x, y) || w.endsByLostPause(x, y) || w.endsByRestoredStore(x, y)
+	return w.endsByUnknownTTL(x, y) || w.endsByLostPause(x, y) || w.endsByRestoredStore(x, y) ||
+		w.endsByWipeInFailsafe(x, y)
 }
 
 // endsByUnknownTTL ends the history if x and y both write because the store has lost the key of the
@@ -152,6 +153,24 @@ func (w *World) endsByRestoredStore(x, y *node) bool {
 		return false
 	}
 	w.leaveToOperator(exemptStartAfterRestore, y.name+" was started after the store had lost the key of "+x.name)
+	return true
+}
+
+// endsByWipeInFailsafe ends the history if x and y both write because the store was wiped while the
+// one led without it, and all other agents were started after that (A8).
+func (w *World) endsByWipeInFailsafe(x, y *node) bool {
+	if x.election.at.After(y.election.at) {
+		x, y = y, x
+	}
+	knewStore := func(n *node) bool {
+		return n != x && n.agent != nil && !n.agent.firstReadAt.IsZero() && n.agent.firstReadAt.Before(w.wipedAt)
+	}
+	ledInFailsafe := x.election.at.Before(w.wipedAt) && !w.reachesStore(x) &&
+		x.agent != nil && x.agent.machine.View().Settings.Failsafe
+	if w.opts.Profile == scripted || !ledInFailsafe || slices.ContainsFunc(w.nodes, knewStore) {
+		return false
+	}
+	w.leaveToOperator(exemptStartAfterWipe, y.name+" was started after the store had lost /failsafe of "+x.name)
 	return true
 }
 

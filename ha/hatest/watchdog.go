@@ -202,7 +202,8 @@ func (d *watchdog) agentThatCanTakeOver() *agent {
 		return a
 	}
 	isUnknown := !v.Local.Known || v.Local.Obs.DataDir == postgres.DataDirUnreadable || s.Faults.HungDisk
-	if isUnknown || v.MayWrite() || s.Writable() {
+	awaitsSweep := v.IsPaused() && v.Local.Unswept // in maintenance mode, it reads the store first
+	if isUnknown || awaitsSweep || v.MayWrite() || s.Writable() {
 		return nil
 	}
 	return a
