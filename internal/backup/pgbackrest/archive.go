@@ -72,7 +72,7 @@ func (s Stanza) runAt(ctx context.Context, p place, args ...string) ([]byte, err
 	return s.Run(ctx, append(args, p.path)...)
 }
 
-// withoutLockPath removes the one general option that info accepts, and repo-ls and repo-get refuse.
+// withoutLockPath removes an option that info accepts, but repo-ls and repo-get refuse.
 func withoutLockPath(command []string) (rest []string) {
 	for n, word := range command {
 		if !strings.HasPrefix(word, "--lock-path") && (n == 0 || command[n-1] != "--lock-path") {

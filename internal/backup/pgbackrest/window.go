@@ -125,7 +125,8 @@ func (a *archive) windowOf(r route, backups []Backup, gaps []gap) (w backup.Wind
 // backup up to the start of another, in the order of the segments' names. The second backup may be
 // on a branch that r has left.
 func (r route) isExpired(g gap, backups []Backup) bool {
-	followsBackup := slices.ContainsFunc(backups, func(b Backup) bool { return b.Archive.Stop == r.nameAt(g.from-r.size) })
+	lastKept := r.nameAt(g.from - r.size)
+	followsBackup := slices.ContainsFunc(backups, func(b Backup) bool { return b.Archive.Stop == lastKept })
 	return slices.ContainsFunc(backups, func(b Backup) bool {
 		if r.descendsFrom(b) {
 			return r.startOf(b.Archive.Start) == g.to
