@@ -185,7 +185,8 @@ var (
 // A healthy server is stopped.
 var (
 	exemptGuardInMaintenance = newExemption("stop-guard-in-maintenance", "C18",
-		"its agent was frozen or lacked the key until a second ago, or carries out an order")
+		"its agent was frozen or lacked the key until a second ago, or carries out an order; "+
+			"or the guard of a standby took its order too late")
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"or processes outlived the postmaster or SIGKILL")
