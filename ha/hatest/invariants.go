@@ -32,7 +32,11 @@ func (w *World) checkInvariants() {
 		}
 		w.noteWritable(n)
 		w.checkDiscardedRows(n)
-		if first != nil && !w.mayBothWrite(first, n) && !w.endsByLostKeys(first, n) {
+		switch {
+		case first == nil:
+		case w.mayBothWrite(first, n): // either branch may have had a failover since the manual promotion
+			first.hasRivalPrimary, n.hasRivalPrimary = true, true
+		case !w.endsByLostKeys(first, n):
 			w.violate("two servers acknowledge commits: %s and %s", first.name, n.name)
 		}
 		first = n

@@ -64,10 +64,9 @@ func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 }
 
 // isOnContestedBranch reports whether n acknowledges as, or beside, a server that was promoted by
-// hand. Only one of the two branches survives, so nothing is promised for such rows (A5). The other
-// branch may have had a failover since, so any other writable server is a rival too.
+// hand. Only one of the two branches survives, so nothing is promised for such rows (A5).
 func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
-	rival := func(o *node) bool { return o != n && (o.hasRivalPrimary || o.server.Writable()) }
+	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
 	return n.hasRivalPrimary && (key == nil || key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
 }
 
