@@ -162,7 +162,8 @@ func TestDirectKeepsTheClientCertificate(t *testing.T) {
 		defer server.Close()
 		_, errRequest := io.ReadFull(server, make([]byte, 8)) // the SSLRequest
 		_, errAnswer := server.Write([]byte("S"))
-		secure := tls.Server(server, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert})
+		asking := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert}
+		secure := tls.Server(server, asking)
 		if err := cmp.Or(errRequest, errAnswer, secure.Handshake()); err != nil {
 			handshake <- err
 		} else if len(secure.ConnectionState().PeerCertificates) == 0 {

@@ -17,7 +17,8 @@ func TestSwitchesHaveNoSuffix(t *testing.T) {
 	root.SetOut(&out)
 	root.SetArgs([]string{"list", "--help"})
 	err := root.Execute()
-	if text := out.String(); err != nil || !strings.Contains(text, "--all    show all\n") || strings.Contains(text, "[=") {
+	text := out.String()
+	if err != nil || !strings.Contains(text, "--all    show all\n") || strings.Contains(text, "[=") {
 		t.Errorf("%v\n%s", err, text)
 	}
 }
