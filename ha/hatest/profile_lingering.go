@@ -58,7 +58,8 @@ func (w *World) expectExit(a *agent, asked time.Time) {
 		if since.Before(asked) {
 			since = asked
 		}
-		limit := a.machine.View().Settings.TTL + agentExitTimeout
+		v := a.machine.View()
+		limit := max(v.Settings.TTL, v.Lease.Auth.TTL) + agentExitTimeout // a session keeps its ttl
 		if s.PID() == 0 && a.taskID == 0 && now.Sub(since) > limit {
 			w.violate("%s was asked to end, its server is down for %s, and it has not ended: %s",
 				a.n.name, now.Sub(since), a.machine.Brief().Reason.Text)
