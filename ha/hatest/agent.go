@@ -255,7 +255,7 @@ func (a *agent) quit(x ha.Quit) {
 	n.w.saveAgentState(a)
 	n.w.logf("%s agent ends %s", n.name, x.Problem)
 	n.orphanGuards(a)
-	n.watchdog.onAgentExit(a)
+	n.watchdog.onAgentExit(a, x)
 	n.agent, n.exitProblem = nil, x.Problem
 	if x.Problem != "" && n.w.opts.Strict {
 		n.w.violate("%s ended by itself: %s", n.name, x.Problem)

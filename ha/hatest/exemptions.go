@@ -190,6 +190,8 @@ var (
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"or processes outlived the postmaster or SIGKILL")
+	exemptResetOfNamesake = newExemption("stop-watchdog-name-taken", "A11",
+		"an agent has died with its watchdog running, and the next one refuses to start because its name is taken")
 	exemptLateDismissal = newExemption("stop-watchdog-late-agent", "A14",
 		"the agent was short of CPU time during a shutdown, and the watchdog's timeout was at most 2 s")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",

@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -248,13 +249,15 @@ func (d *watchdog) reset() {
 }
 
 // onAgentExit checks that an agent that exits cleanly stops the device if its server is down.
-func (d *watchdog) onAgentExit(a *agent) {
+func (d *watchdog) onAgentExit(a *agent, x ha.Quit) {
 	n := d.n
+	isNameTaken := strings.Contains(x.Problem, "there is already a node named")
 	d.exitingAgent = a
 	n.w.clock.After(10*time.Millisecond, func() { // time for the calls that it has begun
 		leftRunning := d.running && d.owner == a && n.agent != a
 		couldStop := !d.isUnstoppable && d.failedAt.Before(d.keptAliveAt)
-		if leftRunning && couldStop && n.server.PID() == 0 && !n.server.Orphaned() {
+		if leftRunning && couldStop && n.server.PID() == 0 && !n.server.Orphaned() &&
+			!(isNameTaken && n.w.exempt(exemptResetOfNamesake)) {
 			n.w.violate("the agent of %s has shut down cleanly, and has left its watchdog to reset the machine", n.name)
 		}
 	})
