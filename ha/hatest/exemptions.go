@@ -158,6 +158,10 @@ var (
 		"the newer timeline lacks more than maximum_lag_on_failover, and the message names the failover to run")
 	exemptEarlierElection = newExemption("cycle-of-earlier-election", "safety 15.1",
 		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
+	exemptEndedWait = newExemption("cycle-of-ended-wait", "safety 15.1",
+		"the member has stopped giving way, and only waits for others to register; until the end that it announces")
+	exemptRestoredUnlisted = newExemption("cycle-after-restore", "safety 15.1",
+		"the member with the restored data is not in /failsafe, no other has its WAL, and it names the failover")
 )
 
 // A wait outlasts the end that it has announced.

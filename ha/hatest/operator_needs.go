@@ -63,6 +63,9 @@ func (d duty) needOfElection() *need {
 		if !d.isCandidate(n) || n.server.RefusesTimeline() {
 			continue
 		}
+		if d.awaitsUnlistedRestorer(n) && d.exempt(exemptRestoredUnlisted) {
+			continue
+		}
 		if _, why = d.whyNotElected(n); why == "" {
 			return nil
 		}
@@ -71,6 +74,15 @@ func (d duty) needOfElection() *need {
 		return nil
 	}
 	return d.electionNeed(why)
+}
+
+// awaitsUnlistedRestorer reports whether the server of n stays down until it can get WAL from the
+// member that a restore names, while that member needs the position of n: it has not led for long
+// enough to enter /failsafe.
+func (d duty) awaitsUnlistedRestorer(n *node) bool {
+	r, at := d.keys.CurrentRestore(), n.server.Position()
+	return r != nil && d.keys.Failsafe[r.Member] == "" && d.keys.Failsafe[n.memberName] != "" &&
+		n.server.PID() == 0 && (uint32(at.Timeline) < r.Timeline || uint64(at.LSN) <= r.Fork)
 }
 
 // areLiveMembersSound reports whether the only faults are members that are down.

@@ -48,6 +48,8 @@ func (a *agent) whyWaitIsHarmless(n *node) exemption {
 	switch {
 	case v.Vacancy.Since.IsZero() || v.Internal.Yield.At.Before(v.Vacancy.Since):
 		return exemptEarlierElection
+	case a.rule == "vacant.newcomer": // it comes after vacant.candidate-named, and waits for nobody
+		return exemptEndedWait
 	case awaitsPosition && n.agent != nil && !n.agent.machine.View().Local.LowerBound.IsZero():
 		return exemptWaitForReplay
 	case a.rule == "vacant.behind" && strings.Contains(a.machine.Brief().Reason.Text, branchAdvice):
