@@ -101,9 +101,9 @@ func reapInheritedChildren() {
 }
 
 // reapOnExit returns when the child has ended. It must not block in a system call, as
-// os.Process.Wait does. In Go 1.26, a garbage collection that coincides with the start of a call
-// can stop all goroutines until the call returns or a timer is due. No timer is set this early, and
-// the child may end only when the guard kills the primary.
+// os.Process.Wait does. In Go 1.26 and 1.27, a garbage collection that coincides with the start of
+// a call can stop all goroutines until the call returns or a timer is due. No timer is set this
+// early, and the child may end only when the guard kills the primary.
 func reapOnExit(child int) {
 	exits := make(chan os.Signal, 1)
 	signal.Notify(exits, syscall.SIGCHLD)
