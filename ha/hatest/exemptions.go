@@ -47,6 +47,8 @@ var (
 		"no position was published since a restart of agent or server; maximum_lag_on_failover from the one before")
 	exemptFailsafeForgotten = newExemption("loss-failsafe-position-forgotten", "risk 1",
 		"only an earlier agent of the winner was told the position; maximum_lag_on_failover from /status")
+	exemptForgottenTimeline = newExemption("loss-timeline-forgotten", "A8",
+		"asynchronous mode; the winner's timeline is from before the store lost its keys, and above the last leader's")
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
 		"no member with that WAL took part for W; maximum_lag_on_failover at most, and reported as an event")
 	exemptLateFormerLeader = newExemption("loss-former-leader-late", "risk 1",

@@ -118,10 +118,22 @@ func (w *World) checkLossIsBounded(n *node, lost []commit) {
 		w.exempt(exemptRestarted)
 	case isNearPublished && n.election.published < n.failsafeLSN && n.failsafeAgent != n.agent:
 		w.exempt(exemptFailsafeForgotten)
+	case n.election.ownTimeline > last.end.Timeline && w.isForgotten(n.election.ownTimeline):
+		w.exempt(exemptForgottenTimeline)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
 			n.name, bytes, last.node.name, n.election.maximumLag)
 	}
+}
+
+// isForgotten reports whether a timeline began before the store last lost its reservations.
+func (w *World) isForgotten(timeline postgres.Timeline) bool {
+	for start, at := range w.promotedAt {
+		if start.Timeline == timeline && at.Before(w.storeLostAt) {
+			return true
+		}
+	}
+	return false
 }
 
 // noteUnpublishedEnd records the end of the WAL when a leader asks for more authority, and cannot
@@ -150,6 +162,8 @@ type election struct {
 	timeline   postgres.Timeline // of that position
 	longestTTL time.Duration     // that its agent knew of
 	standbys   []standbySnapshot // the others that ran
+
+	ownTimeline postgres.Timeline // of the node itself
 
 	lacksReleasedWAL bool // and so do all others that take part
 	sawStoreChange   bool // its agent knew that the store was wiped or restored
@@ -182,6 +196,7 @@ func (w *World) recordElection(a *agent) {
 	if c, err := w.cluster(); err == nil {
 		e.published, e.timeline = postgres.LSN(c.Status.Optime), postgres.Timeline(c.Status.Timeline)
 	}
+	e.ownTimeline = a.n.server.Position().Timeline
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
