@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // TestRefusedPromotionKeepsTheHistory refuses the promotion of a standby that has the history of
@@ -42,6 +43,43 @@ func TestRefusedPromotionKeepsTheHistory(t *testing.T) {
 	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	if rows, h := b.sql("SELECT x FROM public.later"), b.observe().History; rows != "1" || len(h) != 2 {
 		t.Errorf("after the promotion: rows %q, history %v", rows, h)
+	}
+}
+
+// TestStartKeepsTheTimelineOfItsWAL kills a standby that has commits of timeline 2, of which
+// pg_control does not know yet, and has fetched the history of a branch that left timeline 1. That
+// happens if its upstream is restored from a backup. A rollback counts on those commits.
+func TestStartKeepsTheTimelineOfItsWAL(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	a.sql("CREATE TABLE public.rows (x int)")
+	a.sql("ALTER SYSTEM SET bgwriter_lru_maxpages = 0") // writing a page would update pg_control
+	b, restored := standbyOf(t, a, "b"), standbyOf(t, a, "restored")
+	b.awaitStreaming()
+	restored.awaitStreaming()
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	restored.mustRun(postgres.Task{Kind: postgres.TaskFollow})
+	restored.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
+	a.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	a.sql("INSERT INTO public.rows VALUES (1)")
+	end := a.observe().SQL.Flush
+	hasCommit := func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= end }
+	b.eventually("the commit on timeline 2", hasCommit)
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: restored.upstream()})
+	b.eventually("the history of the other branch", func(postgres.Observation) bool {
+		return disk.SurelyExists(b.data.HistoryPath(3))
+	})
+	if err := b.Kill("the host loses power"); err != nil {
+		t.Fatal(err)
+	}
+	if o := b.observe(); o.Control.MinRecoveryTimeline != 1 || o.Stored.Timeline != 2 {
+		t.Fatalf("the WAL reaches %s, and pg_control is %+v", o.Stored, o.Control)
+	}
+
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4})
+	if rows := b.sql("SELECT count(*) FROM public.rows"); rows != "1" {
+		t.Errorf("the promoted standby has %s rows instead of 1", rows)
 	}
 }
 

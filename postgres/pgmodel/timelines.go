@@ -20,6 +20,7 @@ func (s *Server) chooseTargetTimeline() error {
 		checkpoint = *s.backup
 	}
 	s.target = s.newestTimelineAfter(s.target)
+	s.dropOtherBranch()
 	s.dropPassedFork()
 	if at := s.timelineAt(checkpoint.LSN); at != checkpoint.Timeline {
 		return fmt.Errorf("requested timeline %d is not a child of this server's history", s.target)
@@ -41,6 +42,15 @@ func (s *Server) chooseTargetTimeline() error {
 // RefusesTimeline reports whether the last start failed because the data are not on the path to the
 // newest timeline that has a history file here. Only a rewind or a clone ends that.
 func (s *Server) RefusesTimeline() bool { return s.standby && s.refusedTarget }
+
+// dropOtherBranch removes the histories that would hide the WAL of a timeline that pg_control does
+// not know yet, as the real executor does.
+func (s *Server) dropOtherBranch() {
+	_, isOnPath := s.historyFiles[s.target].SwitchPoint(s.tl)
+	if s.tl > max(s.controlTL, s.minRecovery.Timeline) && s.tl < s.target && !isOnPath {
+		s.lowerTarget(s.tl)
+	}
+}
 
 // dropPassedFork removes the histories of timelines that left ours before our data did, and of
 // which nothing is here. The real executor does so before PostgreSQL could refuse them.

@@ -157,6 +157,12 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 	if err != nil {
 		return err
 	}
+	if own, ok := d.branchBesides(c, target); ok {
+		if err := d.dropHistories(own+1, target); err != nil {
+			return err
+		}
+		target = own
+	}
 	history, ok := d.historyOf(target)
 	if !ok || target == reached {
 		return nil
@@ -175,20 +181,41 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 			_, passed := history.SwitchPoint(t)
 			return err == nil && t > sw.Parent && (passed || t == target) && l == sw.LSN/size*size
 		})
-		if here {
-			continue
+		if !here {
+			return d.dropHistories(sw.Parent+1, target)
 		}
-		var errs []error
-		// Remove the lowest first: if the agent is killed in between, PostgreSQL does not find the
-		// others (see newestAfter).
-		for t := sw.Parent + 1; t <= target; t++ {
-			errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
-		}
-		d.Log.Info("removed the history files of timelines that have no WAL here",
-			"from", sw.Parent+1, "to", target, "switch", sw.LSN)
-		return errors.Join(errs...)
 	}
 	return nil
+}
+
+// branchBesides returns the timeline on which the WAL in pg_wal ends, if pg_control does not know
+// it yet and target does not descend from it. PostgreSQL would start with target and ignore that
+// WAL, although the member has reported it to elections and rollbacks. A timeline without a record
+// does not count: an interrupted promotion leaves one.
+func (d *Dir) branchBesides(c *postgres.Control, target postgres.Timeline) (postgres.Timeline, bool) {
+	reached := max(c.Timeline, c.MinRecoveryTimeline)
+	if target <= reached+1 {
+		return 0, false
+	}
+	end, err := d.Stored(c)
+	if err != nil || end.Timeline <= reached || end.Timeline >= target {
+		return 0, false // after an error the member has reported no position either
+	}
+	path, isKnown := d.historyOf(target)
+	own, _ := d.historyOf(end.Timeline)
+	_, isOnPath := path.SwitchPoint(end.Timeline)
+	return end.Timeline, isKnown && !isOnPath && len(own) > 0 && end.LSN > own[len(own)-1].LSN
+}
+
+// dropHistories removes the history files of a range of timelines. The lowest goes first: if the
+// agent is killed in between, PostgreSQL does not find the others (see newestAfter).
+func (d *Dir) dropHistories(from, to postgres.Timeline) error {
+	var errs []error
+	for t := from; t <= to; t++ {
+		errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
+	}
+	d.Log.Info("removed the history files of timelines that have no WAL here", "from", from, "to", to)
+	return errors.Join(errs...)
 }
 
 // ConfirmTimeline checks after a promotion that it took the number want.
