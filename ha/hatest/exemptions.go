@@ -195,7 +195,7 @@ var (
 			"or the guard of a standby took its order too late")
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
-			"or processes outlived the postmaster or SIGKILL")
+			"processes outlived the postmaster or SIGKILL; or a disk hung until less than a second ago")
 	exemptResetOfNamesake = newExemption("stop-watchdog-name-taken", "A11",
 		"an agent has died with its watchdog running, and the next one refuses to start because its name is taken")
 	exemptLateDismissal = newExemption("stop-watchdog-late-agent", "A14",

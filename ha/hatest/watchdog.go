@@ -269,7 +269,15 @@ func (d *watchdog) isResetJustified() bool {
 	n := d.n
 	hadNoChance := n.agent != d.owner && n.agent != d.successor
 	return n.agent == nil || hadNoChance || n.frozen || n.pausedUntil.After(d.keptAliveAt) ||
-		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.server.BeingKilled()
+		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.server.BeingKilled() || d.hasDiskJustAnswered()
+}
+
+// hasDiskJustAnswered reports whether a hung disk has kept the server's processes until a moment
+// ago, so that the agent has had no time to see them gone.
+func (d *watchdog) hasDiskJustAnswered() bool {
+	n := d.n
+	since := n.w.clock.Now.Sub(n.diskHangsUntil)
+	return n.server.PID() == 0 && since >= 0 && since < takeOverTime
 }
 
 // isAgentTooLate reports whether an agent that is short of CPU time had only a moment in which to
