@@ -2,6 +2,7 @@ package instance
 
 import (
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -103,4 +104,50 @@ func TestArchiveOutOfReach(t *testing.T) {
 	_, err = c.tryRun(postgres.Task{Kind: postgres.TaskStart})
 	wantError(t, err, "could not restore file")
 	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
+}
+
+// TestRollbackWithRestoreCommandOfTheUser starts the former data of a standby that had crashed
+// before a restore, so that pg_control lies before the restored branch. The archive has that
+// branch, and restore_command is in a file of the user. The server must replay its own WAL.
+func TestRollbackWithRestoreCommandOfTheUser(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	a.sql("CREATE TABLE public.rows (x int)")
+	a.sql("ALTER SYSTEM SET bgwriter_lru_maxpages = 0") // writing a page would update pg_control
+	restored := standbyOf(t, a, "restored")
+	restored.awaitStreaming()
+	command := "cp " + restored.cfg.DataDir + "/pg_wal/%f %p"
+	cfg := testConfig(t, a.cfg.BinDir, "b")
+	cfg.ConfigDir = t.TempDir()
+	mustWrite(t, cfg.ConfigDir+"/postgresql.conf", "restore_command = '[ -e ../open ] && "+command+"'\n")
+	b := newNode(t, cfg)
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	catchUp := func(n *node) {
+		end := a.observe().SQL.Flush
+		n.eventually("all WAL", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= end })
+	}
+	a.sql("CREATE TABLE public.target (x int)")
+	catchUp(restored)
+	restored.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	a.sql("INSERT INTO public.rows VALUES (1)")
+	catchUp(b)
+	if err := b.Kill("the host loses power"); err != nil {
+		t.Fatal(err)
+	}
+	mustWrite(t, filepath.Dir(cfg.DataDir)+"/open", "")
+
+	rollback := &postgres.DataSwitch{ID: "rollback", Undoes: "restore", UndoneTimeline: 2, NeedsData: true}
+	b.mustRun(postgres.Task{Kind: postgres.TaskSwitch, Switch: rollback})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Newest: 1})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
+	if rows := b.sql("SELECT count(*) FROM public.rows"); rows != "1" {
+		t.Errorf("after the rollback, the table has %s rows instead of 1", rows)
+	}
+
+	// The agent must not keep a copy of the command, which would hide the user's later changes.
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Newest: 3})
+	if got := b.sql("SHOW restore_command"); got != "[ -e ../open ] && "+command {
+		t.Errorf("after the next start, restore_command is %q", got)
+	}
 }

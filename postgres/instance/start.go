@@ -289,6 +289,9 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.conf.AsStandby(stream); err != nil {
 		return err
 	}
+	if err := i.conf.HideUndoneRestore(ctx, stream); err != nil {
+		return fmt.Errorf("hide the timelines of the restore that was rolled back: %w", err)
+	}
 	if err := i.data.Remove("recovery.signal"); err != nil {
 		return err
 	}

@@ -189,7 +189,7 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err := cf.disableArchivingInAutoConf(); err != nil {
+	if err := errors.Join(cf.disableArchivingInAutoConf(), cf.forgetRollbackCommand()); err != nil {
 		return false, err
 	}
 	only, source, err := cf.onlyArchive(s, st != nil && st.Conninfo != "")

@@ -42,6 +42,6 @@ func (cf *Files) RecoveryTarget(ctx context.Context) (name, value string, err er
 // keepsArchive reports whether a standby of st keeps the restore_command of postgresql.auto.conf.
 // It does if it has no upstream and no other restore_command.
 func (cf *Files) keepsArchive(s postgres.Settings, st *Stream) bool {
-	return st != nil && st.Conninfo == "" && cf.histories.externalCommand == "" &&
+	return st != nil && st.Conninfo == "" && cf.histories.externalCommand == "" && cf.histories.rollbackCommand == "" &&
 		cf.recoverySection(s, Stream{})["restore_command"] == ""
 }

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,6 +23,7 @@ type knownHistories struct {
 	isForkHidden    bool              // the server was started with such a timeline hidden
 	failedOnRestore bool              // the last start failed on a fatal exit status of restore_command
 	externalCommand string            // restore_command from the user's files; read only after such failures
+	rollbackCommand string            // the same, until the data have passed a rollback
 }
 
 // LimitArchive is called before t starts a standby on the data of c. Without an upstream and a
@@ -31,7 +33,7 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, t postgr
 	a := cf.histories
 	cf.mu.Unlock()
 	reached, u := max(c.Timeline, c.MinRecoveryTimeline), t.Upstream
-	a.isForkHidden = a.failedOnFork && u == nil
+	a.isForkHidden, a.rollbackCommand = a.failedOnFork && u == nil, ""
 	switch {
 	case u != nil && !u.NoStream, t.Newest != 0 && !a.failedOnFork:
 		a.newest = max(reached, t.Newest)
@@ -46,6 +48,43 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, t postgr
 	cf.mu.Lock()
 	cf.histories = a
 	cf.mu.Unlock()
+}
+
+// HideUndoneRestore extends the limit of LimitArchive to a restore_command in the user's files, if
+// a rollback has brought back the data. PostgreSQL would otherwise target the restored branch, and
+// replay it in place of the WAL that the rollback is meant to keep. The files must have been
+// written for st, so that they do not hold the command of an earlier start.
+func (cf *Files) HideUndoneRestore(ctx context.Context, st Stream) error {
+	cf.mu.Lock()
+	a := cf.histories
+	cf.mu.Unlock()
+	if a.newest == 0 || a.externalCommand != "" || cf.HasRestoreCommand() {
+		return nil
+	}
+	if isBehind, err := cf.Data.PredatesUndoneRestore(); !isBehind {
+		return err
+	}
+	command, err := cf.QuerySetting(ctx, "restore_command")
+	if err != nil || command == "" {
+		return err
+	}
+	cf.mu.Lock()
+	cf.histories.rollbackCommand = command
+	cf.mu.Unlock()
+	return cf.WriteRole(&st)
+}
+
+// forgetRollbackCommand ends HideUndoneRestore once the server is on a later timeline, so that the
+// user's changes of that command take effect again. cf.mu is held.
+func (cf *Files) forgetRollbackCommand() error {
+	if cf.histories.rollbackCommand == "" {
+		return nil
+	}
+	isBehind, err := cf.Data.PredatesUndoneRestore()
+	if err == nil && !isBehind {
+		cf.histories.rollbackCommand = ""
+	}
+	return err
 }
 
 // NoteStart remembers whether a start as a standby has failed because of a timeline or the archive.
@@ -78,10 +117,7 @@ func (cf *Files) FollowArchive(newest postgres.Timeline) {
 // command wraps restore_command for such a standby. A promotion must see every timeline number in
 // use, so that it picks a free one.
 func (a knownHistories) command(own string, onlySource bool) string {
-	if own == "" {
-		own = a.externalCommand
-	}
-	if own == "" {
+	if own = cmp.Or(own, a.externalCommand, a.rollbackCommand); own == "" {
 		return ""
 	}
 	// A call that was hidden must not be marked as made.
