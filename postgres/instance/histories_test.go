@@ -151,3 +151,26 @@ func TestRollbackWithRestoreCommandOfTheUser(t *testing.T) {
 		t.Errorf("after the next start, restore_command is %q", got)
 	}
 }
+
+// TestFailedStartAfterRollback lets the archive fail a start for which the agent has wrapped the
+// user's restore_command. The next start must not wrap that copy again, or its limit would stay.
+func TestFailedStartAfterRollback(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	cfg := testConfig(t, a.cfg.BinDir, "b")
+	cfg.ConfigDir = t.TempDir()
+	mustWrite(t, cfg.ConfigDir+"/postgresql.conf", "restore_command = 'cp ../%f %p'\n")
+	b := newNode(t, cfg)
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	mustWrite(t, filepath.Dir(cfg.DataDir)+"/00000002.history", "1\t0/1000000\tno recovery target specified\n")
+
+	rollback := &postgres.DataSwitch{ID: "rollback", Undoes: "restore", UndoneTimeline: 2}
+	b.mustRun(postgres.Task{Kind: postgres.TaskSwitch, Switch: rollback})
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, Newest: 2})
+	wantError(t, err, "is not a child of this server's history")
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Newest: 2})
+	if got := b.sql("SHOW restore_command"); strings.Count(got, "*.history)") != 1 {
+		t.Errorf("restore_command does not have exactly one limit: %s", got)
+	}
+}

@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/backup"
@@ -33,9 +32,6 @@ func (i *Instance) switchData(ctx context.Context, to *postgres.DataSwitch) erro
 	}
 	if err := i.server.Sweep(ctx, nil); err != nil {
 		return err
-	}
-	if err := i.data.NoteUndone(to.UndoneTimeline); err != nil {
-		return fmt.Errorf("record which restore is rolled back: %w", err)
 	}
 	if err := i.stager.Switch(ctx, *to); err != nil {
 		return err

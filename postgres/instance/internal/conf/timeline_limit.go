@@ -43,7 +43,8 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, t postgr
 		a.newest = 0
 	}
 	if (a.failedOnFork || a.failedOnRestore) && a.externalCommand == "" && !cf.HasRestoreCommand() {
-		a.externalCommand, _ = cf.QuerySetting(ctx, "restore_command") // without it all stays as it is
+		line, _ := cf.QuerySetting(ctx, "restore_command") // without it all stays as it is
+		a.externalCommand = unwrapRestoreCommand(line)     // the failed start may have had a wrapped copy
 	}
 	cf.mu.Lock()
 	cf.histories = a

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -129,38 +128,6 @@ func (d *Dir) NoteSwitched(id string) error { return disk.Link(id, d.Beside(swit
 func (d *Dir) Switched() string {
 	id, _ := os.Readlink(d.Beside(switchedSuffix)) // without it, the switch is only repeated
 	return id
-}
-
-// undoneSuffix names a link whose target is the first timeline of the restore that the last
-// TaskSwitch has undone.
-const undoneSuffix = ".undone"
-
-// NoteUndone records that timeline. 0 removes the record, for a switch that is no rollback.
-func (d *Dir) NoteUndone(t postgres.Timeline) error {
-	if t != 0 {
-		return disk.Link(strconv.FormatUint(uint64(t), 10), d.Beside(undoneSuffix))
-	}
-	if err := os.Remove(d.Beside(undoneSuffix)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// PredatesUndoneRestore reports whether a rollback has brought back these data, and pg_control does
-// not show a later timeline yet. The newest timelines in the archive may then be abandoned ones.
-func (d *Dir) PredatesUndoneRestore() (bool, error) {
-	text, err := os.Readlink(d.Beside(undoneSuffix))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	undone, err := strconv.ParseUint(text, 10, 32)
-	if err != nil {
-		return false, fmt.Errorf("read %s: %w", d.Beside(undoneSuffix), err)
-	}
-	c, isKnown := d.peekControl()
-	return !isKnown || max(c.Timeline, c.MinRecoveryTimeline) < postgres.Timeline(undone), nil
 }
 
 // primaryLostNote is a file in the data directory of a standby that was stopped after its primary

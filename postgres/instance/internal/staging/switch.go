@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,9 @@ func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
 	defer s.renaming.Unlock()
 	if err := layout.Resume(s.Data); err != nil {
 		return err
+	}
+	if err := s.noteUndone(t); err != nil {
+		return fmt.Errorf("record which restore is rolled back: %w", err)
 	}
 	own, aside, source := s.base(), s.formerPath(t.ID), s.preparedPath(t.ID)
 	if t.Undoes != "" {
@@ -56,6 +60,18 @@ func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
 		}
 	}
 	return s.exchange(source, aside, func() error { return disk.Link(t.ID, s.switchingPath()) })
+}
+
+// noteUndone comes before the first rename of a rollback, so that no former data start without it.
+func (s *Stager) noteUndone(t postgres.DataSwitch) error {
+	if t.Undoes == "" {
+		return nil
+	}
+	systemID := cmp.Or(s.dirAt(s.formerPath(t.Undoes)).SystemID(), s.Data.SystemID())
+	if systemID == "" { // the member has no data, and will be cloned
+		return nil
+	}
+	return s.Data.NoteUndone(systemID, t.UndoneTimeline)
 }
 
 // switchingPath names a link to the ID of a switch, from just before its last rename until
