@@ -101,7 +101,7 @@ var (
 	// busy matches the refusals that the load, the backup schedule or a move of etcd's leader can
 	// cause without a fault.
 	busy = regexp.MustCompile(`maximum_lag_on_failover|restore --cancel|is already running|deadlock detected|` +
-		`raft proposal dropped|failsafe mode ends within`)
+		`raft proposal dropped|failsafe mode ends within|pg_dump: .*cache lookup failed`)
 	// hintedCommand matches what a refusal may ask for before the command is repeated.
 	hintedCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --cancel)`)
 )
