@@ -57,9 +57,7 @@ func testStates(t *testing.T, p primary) {
 		p.set(tt.names)
 		p.await(tt.want, "SELECT string_agg(application_name || '=' || sync_state, ' ' "+
 			"ORDER BY application_name COLLATE \"C\") FROM pg_stat_replication")
-		if got := p.queryValue(showNames); got != tt.names.String() {
-			t.Errorf("the server shows %q instead of %q", got, tt.names)
-		}
+		p.await(tt.names.String(), showNames) // each process reloads its settings by itself
 	}
 }
 
