@@ -62,7 +62,8 @@ var (
 	exemptUnknownStandby = newExemption("loss-standby-unknown", "C6",
 		"the winner has not read its member key yet, within 10 s of a fault")
 	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",
-		"its tags, disk, watchdog, /sync or /failsafe bar it, or it has no member key")
+		"its tags, disk, watchdog, /sync or /failsafe bar it, it has no member key, or its agent is shutting down, "+
+			"or has just said so")
 	exemptNamesake     = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 	exemptReplacedData = newExemption("loss-standby-data-replaced", "C6",
 		"its server is stopped, and an upgrade or its rollback has given the cluster another system identifier")

@@ -280,6 +280,8 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptUnreachable
 	case w.keysBar(&c, n) || a.seesFormerTag(n) || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
+	case p.answer.Leaving && w.clock.Now.Sub(p.at) < rowSettleTime: // a new agent may run there already
+		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition
 	case !hasMemberKey(&a.machine.View().Store.Cluster, n) && w.hadRecentFault(n, a.n):
