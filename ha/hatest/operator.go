@@ -29,7 +29,8 @@ type operator struct {
 	lastRequest *dcs.Failover  // that asserts nothing, and so may be repeated
 }
 
-// maxAttempts leaves room for a command that is refused, and names a stronger one.
+// maxAttempts leaves room for a command that is refused, and names a stronger one. Switching
+// check_timeline off does not count.
 const maxAttempts = 3
 
 // need is a state that only a person can end.
@@ -98,6 +99,9 @@ var electionCommand = regexp.MustCompile(`tanistctl failover --candidate (\w+)((
 func (w *World) electionNeed(why string) *need {
 	return &need{why, electionCommand, func(match []string) {
 		if match[1] == "" {
+			if w.settings().CheckTimeline { // a failover that it has refused must be repeated afterwards
+				w.operator.attempts[why]--
+			}
 			w.patchConfig(func(doc map[string]any) { delete(doc, "check_timeline") })
 			return
 		}
