@@ -2,9 +2,13 @@ package instance
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -76,10 +80,36 @@ func TestStartKeepsTheTimelineOfItsWAL(t *testing.T) {
 		t.Fatalf("the WAL reaches %s, and pg_control is %+v", o.Stored, o.Control)
 	}
 
+	// A start that cannot read that WAL must not take it for missing.
+	segments, err := filepath.Glob(filepath.Join(b.data.Path, "pg_wal", "00000002????????????????"))
+	if err != nil || len(segments) == 0 {
+		t.Fatalf("found the segments %v: %v", segments, err)
+	}
+	for _, path := range []string{segments[0], b.data.HistoryPath(2), b.data.HistoryPath(3)} {
+		whileUnreadable(t, path, func() {
+			if _, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart}); err == nil || !strings.Contains(err.Error(), path) {
+				t.Fatalf("a start that cannot read %s returned %v", path, err)
+			}
+		})
+	}
+
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4})
 	if rows := b.sql("SELECT count(*) FROM public.rows"); rows != "1" {
 		t.Errorf("the promoted standby has %s rows instead of 1", rows)
+	}
+}
+
+// whileUnreadable calls f while a directory has the place of a file, which not even root can read.
+func whileUnreadable(t *testing.T, path string, f func()) {
+	t.Helper()
+	aside := path + ".aside"
+	if err := errors.Join(os.Rename(path, aside), os.Mkdir(path, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	f()
+	if err := errors.Join(os.Remove(path), os.Rename(aside, path)); err != nil {
+		t.Fatal(err)
 	}
 }
 

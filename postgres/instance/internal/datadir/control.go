@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -167,16 +168,23 @@ func (d *Dir) WritesLastCheckpoint() bool {
 
 // SystemID reads the system identifier at its place in pg_control; "" if it cannot.
 func (d *Dir) SystemID() string {
+	id, _ := d.ReadSystemID()
+	return id
+}
+
+// ReadSystemID is like SystemID, but returns "" without an error only if pg_control is missing or
+// too short.
+func (d *Dir) ReadSystemID() (string, error) {
 	control, err := os.Open(d.ControlPath())
 	if err != nil {
-		return ""
+		return "", disk.AccessFailure(err)
 	}
 	defer control.Close()
 	var raw [8]byte
 	if _, err := control.ReadAt(raw[:], 0); err != nil {
-		return ""
+		return "", disk.AccessFailure(err)
 	}
-	return strconv.FormatUint(binary.NativeEndian.Uint64(raw[:]), 10)
+	return strconv.FormatUint(binary.NativeEndian.Uint64(raw[:]), 10), nil
 }
 
 // ReadHistory reads the history file of a timeline; timeline 1 has none. Callers share the result.

@@ -157,7 +157,9 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 	if err != nil {
 		return err
 	}
-	if own, ok := d.branchBesides(c, target); ok {
+	if own, err := d.branchBesides(c, target); err != nil {
+		return fmt.Errorf("find the timeline on which the WAL ends: %w", err)
+	} else if own != 0 {
 		if err := d.dropHistories(own+1, target); err != nil {
 			return err
 		}
@@ -189,22 +191,28 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 }
 
 // branchBesides returns the timeline on which the WAL in pg_wal ends, if pg_control does not know
-// it yet and target does not descend from it. PostgreSQL would start with target and ignore that
-// WAL, although the member has reported it to elections and rollbacks. A timeline without a record
-// does not count: an interrupted promotion leaves one.
-func (d *Dir) branchBesides(c *postgres.Control, target postgres.Timeline) (postgres.Timeline, bool) {
+// it yet and target does not descend from it, and else 0. PostgreSQL would start with target and
+// ignore that WAL, although the member has reported it to elections and rollbacks. A timeline
+// without a record does not count: an interrupted promotion leaves one. Neither do missing or
+// malformed files, from which the member has reported no position either.
+func (d *Dir) branchBesides(c *postgres.Control, target postgres.Timeline) (postgres.Timeline, error) {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
 	if target <= reached+1 {
-		return 0, false
+		return 0, nil
 	}
 	end, err := d.Stored(c)
 	if err != nil || end.Timeline <= reached || end.Timeline >= target {
-		return 0, false // after an error the member has reported no position either
+		return 0, disk.AccessFailure(err)
 	}
-	path, isKnown := d.historyOf(target)
-	own, _ := d.historyOf(end.Timeline)
-	_, isOnPath := path.SwitchPoint(end.Timeline)
-	return end.Timeline, isKnown && !isOnPath && len(own) > 0 && end.LSN > own[len(own)-1].LSN
+	path, err := d.ReadHistory(target)
+	if _, isOnPath := path.SwitchPoint(end.Timeline); err != nil || isOnPath {
+		return 0, disk.AccessFailure(err)
+	}
+	own, err := d.ReadHistory(end.Timeline)
+	if err != nil || len(own) == 0 || end.LSN <= own[len(own)-1].LSN {
+		return 0, disk.AccessFailure(err)
+	}
+	return end.Timeline, nil
 }
 
 // dropHistories removes the history files of a range of timelines. The lowest goes first: if the

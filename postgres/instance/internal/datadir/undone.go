@@ -37,7 +37,9 @@ func (d *Dir) PredatesUndoneRestore() (bool, error) {
 	if _, err := fmt.Sscanf(text, undoneFormat, &undone, &systemID); err != nil {
 		return false, fmt.Errorf("read the link %s: %w (hint: delete it)", d.Beside(undoneSuffix), err)
 	}
+	if own, err := d.ReadSystemID(); own != systemID {
+		return false, err
+	}
 	c, isKnown := d.peekControl()
-	isEarlier := !isKnown || max(c.Timeline, c.MinRecoveryTimeline) < postgres.Timeline(undone)
-	return isEarlier && d.SystemID() == systemID, nil
+	return !isKnown || max(c.Timeline, c.MinRecoveryTimeline) < postgres.Timeline(undone), nil
 }

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -25,5 +26,11 @@ func TestUndoneRestoreOfAnotherCluster(t *testing.T) {
 		if got, err := d.PredatesUndoneRestore(); got != want || err != nil {
 			t.Errorf("system identifier %d: %v, %v", systemID, got, err)
 		}
+	}
+	if err := errors.Join(os.Remove(d.ControlPath()), os.Mkdir(d.ControlPath(), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := d.PredatesUndoneRestore(); err == nil {
+		t.Errorf("got the answer %v although pg_control cannot be read", got)
 	}
 }

@@ -1,7 +1,6 @@
 package staging
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,11 +66,14 @@ func (s *Stager) noteUndone(t postgres.DataSwitch) error {
 	if t.Undoes == "" {
 		return nil
 	}
-	systemID := cmp.Or(s.dirAt(s.formerPath(t.Undoes)).SystemID(), s.Data.SystemID())
-	if systemID == "" { // the member has no data, and will be cloned
-		return nil
+	for _, data := range []*datadir.Dir{s.dirAt(s.formerPath(t.Undoes)), s.Data} {
+		if systemID, err := data.ReadSystemID(); err != nil {
+			return err
+		} else if systemID != "" {
+			return s.Data.NoteUndone(systemID, t.UndoneTimeline)
+		}
 	}
-	return s.Data.NoteUndone(systemID, t.UndoneTimeline)
+	return nil // the member has no data, and will be cloned
 }
 
 // switchingPath names a link to the ID of a switch, from just before its last rename until
