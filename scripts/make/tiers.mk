@@ -53,9 +53,14 @@ test-all: packages-test packages-recipes packages-monitoring packages-ui tools $
 	for part in $(PARTS); do \
 		[ ! -e $$record/$$part.passed ] || { echo "== $$part has passed before"; continue; }; \
 		echo "== $$part"; \
-		$(MAKE) --no-print-directory $$part TIER=all ALL_RECORD=$$record OUT=$$record $(SHORT_ROUNDS) && touch $$record/$$part.passed || failed="$$failed $$part"; \
+		$(MAKE) --no-print-directory $$part TIER=all ALL_RECORD=$$record OUT=$$record $(SHORT_ROUNDS) && \
+			$(MAKE) --no-print-directory $$record/$$part.passed || failed="$$failed $$part"; \
 	done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed (hint: the same command repeats only what is left)" >&2; exit 1; }
+
+# `make -n` runs a line that calls make, so a plain touch there would record parts that never ran.
+%.passed:
+	@touch $@
 
 ## a cluster whose hosts are all lost comes back from S3, with power cuts; root
 test-disaster: bin/minio/bin/minio $(PG_OLDEST)/postgres
