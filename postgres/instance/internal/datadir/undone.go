@@ -18,6 +18,10 @@ const (
 	undoneFormat = "%d-of-%s"
 )
 
+// AnyCluster stands for a system identifier that could not be read. The record then applies to all
+// data on an earlier timeline.
+const AnyCluster = "unknown"
+
 // NoteUndone records that a rollback abandons timeline t and the later ones of that cluster.
 func (d *Dir) NoteUndone(systemID string, t postgres.Timeline) error {
 	return disk.Link(fmt.Sprintf(undoneFormat, uint32(t), systemID), d.Beside(undoneSuffix))
@@ -37,7 +41,7 @@ func (d *Dir) PredatesUndoneRestore() (bool, error) {
 	if _, err := fmt.Sscanf(text, undoneFormat, &undone, &systemID); err != nil {
 		return false, fmt.Errorf("read the link %s: %w (hint: delete it)", d.Beside(undoneSuffix), err)
 	}
-	if own, err := d.ReadSystemID(); own != systemID {
+	if own, err := d.ReadSystemID(); own != systemID && systemID != AnyCluster {
 		return false, err
 	}
 	c, isKnown := d.peekControl()

@@ -67,8 +67,10 @@ func (s *Stager) noteUndone(t postgres.DataSwitch) error {
 		return nil
 	}
 	for _, data := range []*datadir.Dir{s.dirAt(s.formerPath(t.Undoes)), s.Data} {
+		// A read error must not hold up the switch: a member refuses reinit until it has switched.
 		if systemID, err := data.ReadSystemID(); err != nil {
-			return err
+			s.Log.Warn("the system identifier cannot be read, so the rollback is recorded without it", "error", err)
+			return s.Data.NoteUndone(datadir.AnyCluster, t.UndoneTimeline)
 		} else if systemID != "" {
 			return s.Data.NoteUndone(systemID, t.UndoneTimeline)
 		}

@@ -109,21 +109,16 @@ func TestRollbackStartsNoHalfRewoundData(t *testing.T) {
 }
 
 // Former data that came back without the record of the rollback could replay the restored branch.
-func TestRollbackWaitsUntilItCanBeRecorded(t *testing.T) {
+func TestRollbackIsRecordedDespiteAReadError(t *testing.T) {
 	s := restored(t)
 	control := s.dirAt(s.formerPath("r1")).ControlPath()
 	must(t, os.Remove(control))
 	must(t, os.Mkdir(control, 0o700))
-	rollback := postgres.DataSwitch{ID: "r2", Undoes: "r1", UndoneTimeline: 3}
-	if s.Switch(t.Context(), rollback) == nil {
-		t.Fatal("the rollback went on although it could not read the former pg_control")
-	}
-	checkData(t, s.base(), "new")
-
-	must(t, os.Remove(control))
-	must(t, os.WriteFile(control, []byte("readable"), 0o600))
-	must(t, s.Switch(t.Context(), rollback))
+	must(t, s.Switch(t.Context(), postgres.DataSwitch{ID: "r2", Undoes: "r1", UndoneTimeline: 3}))
 	checkData(t, s.base(), "old")
+
+	must(t, os.Remove(s.Data.ControlPath()))
+	must(t, os.WriteFile(s.Data.ControlPath(), []byte("readable"), 0o600))
 	if isBehind, err := s.Data.PredatesUndoneRestore(); !isBehind || err != nil {
 		t.Errorf("the rollback is not on record: %v, %v", isBehind, err)
 	}
