@@ -152,7 +152,9 @@ func (n *node) isBarred() bool {
 }
 
 func (d duty) whyCandidateCannot(n *node) exemption {
-	missedLastLeader := n.agent.readLeaderAt.Before(d.lastAcquireAt)
+	missedLastLeader := d.isOrHidesBehind(n, func(o *node) bool {
+		return o.agent != nil && o.agent.readLeaderAt.Before(d.lastAcquireAt)
+	})
 	refusal, _ := d.whyNotElected(n)
 	isNewStore := d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()
 	switch {

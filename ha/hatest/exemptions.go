@@ -107,7 +107,8 @@ var (
 	exemptSlowWork = newExemption("no-writes-long-work", "C12",
 		"the last leader's server starts, is promoted, or writes its shutdown checkpoint")
 	exemptMayHaveLed = newExemption("no-writes-last-leader-unknown", "safety 3.2",
-		"the candidate has not seen the last leader, and a member's start does not end; primary_start_timeout")
+		"the candidate, or one that is ahead of it, has not seen the last leader, and a member's start does not end; "+
+			"primary_start_timeout")
 	exemptOnlyArchive = newExemption("no-writes-archive-hangs", "C12",
 		"restore_command holds up a start, or a promotion that /sync does not prove")
 	exemptFailsafeSilent = newExemption("no-writes-failsafe-member-silent", "C13",
@@ -159,6 +160,8 @@ var (
 		"in vacant.undecided or vacant.stopped-first, while the awaited server has not found the end of its WAL")
 	exemptTwoBranches = newExemption("cycle-of-two-branches", "safety 15.1",
 		"the newer timeline lacks more than maximum_lag_on_failover, and the message names the failover to run")
+	exemptBranchByHand = newExemption("cycle-after-promotion-by-hand", "safety 15.1",
+		"a member that was promoted by hand waits in vacant.left-behind for the WAL of the other branch; W")
 	exemptEarlierElection = newExemption("cycle-of-earlier-election", "safety 15.1",
 		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
 	exemptEndedWait = newExemption("cycle-of-ended-wait", "safety 15.1",

@@ -29,6 +29,13 @@ func (n *node) promoteByHand() error {
 	return err
 }
 
+// isOnBranchMadeByHand reports whether n is still on the timeline to which it was promoted by hand.
+func (n *node) isOnBranchMadeByHand() bool {
+	return slices.ContainsFunc(n.w.manualPromotions, func(p manualPromotion) bool {
+		return p.n == n && p.at.Timeline == n.server.Position().Timeline
+	})
+}
+
 // detectDuplicateTimeline ends the history if n was promoted to the same timeline and position as a
 // manual promotion that it could not know about.
 func (w *World) detectDuplicateTimeline(n *node) {

@@ -101,11 +101,6 @@ func (d duty) whyNotElected(n *node) (exemption, string) {
 	isSilentInFailsafe := func(o *node) bool {
 		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
 	}
-	isOrHidesBehind := func(blocked func(*node) bool) bool {
-		return slices.ContainsFunc(d.nodes, func(o *node) bool {
-			return (o == n || o.mayReportPosition(n) && isAhead(o, n) && !o.isBarred()) && blocked(o)
-		})
-	}
 	switch {
 	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
 		return exemptFailsafeSilent, "a member of /failsafe reports no position"
@@ -113,12 +108,19 @@ func (d duty) whyNotElected(n *node) (exemption, string) {
 		return exemptUnproven, "/sync and the votes prove no candidate"
 	case d.lags(n):
 		return exemptLagging, "the candidates lag too far"
-	case isOrHidesBehind(d.isOnUnknownBranch):
+	case d.isOrHidesBehind(n, d.isOnUnknownBranch):
 		return exemptLagging, "two branches have acknowledged commits, and the newer one lags too far"
-	case isOrHidesBehind(d.wasStoppedBeforeLostPrimary):
+	case d.isOrHidesBehind(n, d.wasStoppedBeforeLostPrimary):
 		return exemptNoCandidate, "a standby was shut down before the primary, which is lost"
 	}
 	return "", ""
+}
+
+// isOrHidesBehind reports whether n is blocked, or a member that it must let go first.
+func (d duty) isOrHidesBehind(n *node, isBlocked func(*node) bool) bool {
+	return slices.ContainsFunc(d.nodes, func(o *node) bool {
+		return (o == n || o.mayReportPosition(n) && isAhead(o, n) && !o.isBarred()) && isBlocked(o)
+	})
 }
 
 // isOnUnknownBranch reports whether n lags too far on a timeline that is newer than the last

@@ -54,6 +54,8 @@ func (a *agent) whyWaitIsHarmless(n *node) exemption {
 		return exemptWaitForReplay
 	case a.rule == "vacant.behind" && strings.Contains(a.machine.Brief().Reason.Text, branchAdvice):
 		return exemptTwoBranches
+	case a.rule == "vacant.left-behind" && a.n.isOnBranchMadeByHand():
+		return exemptBranchByHand
 	}
 	return ""
 }
