@@ -50,6 +50,7 @@ type node struct {
 	// unreplicatedRow is the last row of its crashed primary. No client may see it before a standby
 	// has it.
 	unreplicatedRow *pgmodel.Record
+	hasRunWithRow   bool         // the server has run since that row was noted
 	recoveredBy     *agent       // that ran its crash recovery for a rewind; nil once it follows
 	unpublishedEnd  postgres.LSN // see noteUnpublishedEnd
 	overdueStatus   postgres.LSN // see noteUnpublishedEnd

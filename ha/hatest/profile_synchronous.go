@@ -143,6 +143,9 @@ func (w *World) cancelWaits() {
 func (w *World) recordUnreplicatedRow(n *node) {
 	c, err := w.cluster()
 	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
+	if n.unreplicatedRow != nil && !n.hasRunWithRow && known == nil && w.exempt(exemptCrashWithoutKey) {
+		n.unreplicatedRow = nil
+	}
 	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version {
 		return
 	}
@@ -152,6 +155,7 @@ func (w *World) recordUnreplicatedRow(n *node) {
 	}
 	for _, r := range slices.Backward(n.server.Log()) {
 		if r.Row > 0 {
+			n.hasRunWithRow = n.hasRunWithRow && n.unreplicatedRow != nil
 			n.unreplicatedRow, n.wasOpenedAlone = &r, false
 			return
 		}
@@ -162,6 +166,7 @@ func (w *World) recordUnreplicatedRow(n *node) {
 // synchronous mode is off (safety section 8).
 func (w *World) checkUnreplicatedRow(n *node) {
 	shared := slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.server.Has(*n.unreplicatedRow) })
+	n.hasRunWithRow = n.hasRunWithRow || n.server.PID() != 0
 	switch {
 	case shared || !n.server.Has(*n.unreplicatedRow) || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
 		n.unreplicatedRow = nil
