@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 
@@ -87,9 +86,8 @@ func TestStartKeepsTheTimelineOfItsWAL(t *testing.T) {
 	}
 	for _, path := range []string{segments[0], b.data.HistoryPath(2), b.data.HistoryPath(3)} {
 		whileUnreadable(t, path, func() {
-			if _, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart}); err == nil || !strings.Contains(err.Error(), path) {
-				t.Fatalf("a start that cannot read %s returned %v", path, err)
-			}
+			_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart})
+			wantError(t, err, path)
 		})
 	}
 
