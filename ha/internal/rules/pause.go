@@ -112,13 +112,14 @@ func pauseConfig(now time.Time, v *state.View) Verdict {
 // pauseEndFence arms the fence before the primary's agent ends maintenance mode at its scheduled
 // end time. Otherwise, if the agent died just after that write, the other members would elect a new
 // leader while this server runs without a guard. The rule reads the DCS first: if the DCS is
-// unreachable, maintenance mode continues and the guard must not stop the server.
+// unreachable, maintenance mode continues and the guard must not stop the server. Nor may it do so
+// because the DCS has come back just before the leader lease runs out.
 func pauseEndFence(now time.Time, v *state.View) Verdict {
-	o := fenceOrder(now, v)
+	o, b := fenceOrder(now, v), v.Budget()
 	switch {
 	case !primaryEndsPause(now, v) || !awaitsFence(now, v):
 		return pass("no primary without a guard is about to end maintenance mode")
-	case !v.Before(now, o.Fast):
+	case !v.Before(now, o.Fast), !v.Fence.Armed && !v.Before(now, b.Rule.Add(-b.Stop)):
 		return pass("the leader key has to be renewed first")
 	case v.Fence.Armed: // it is extended until the mode has ended
 	case !hasReadSincePauseEnd(v) || v.Store.Urgent || !v.IsLaneFree(state.LaneStore):
