@@ -224,6 +224,8 @@ var (
 		"a fault that was drawn for maintenance mode, while the store alone is meant to fail")
 	exemptLastCopy = newExemption("spared-last-copy", "C17",
 		"no disk is replaced while it has the only sound copy, or another was just replaced")
+	exemptNoKnownTimeline = newExemption("spared-test-restore", "safety 19.5",
+		"no test restore archives a timeline while /status has none, as before a leader's first renewal")
 )
 
 // exempt records that the history needs an exemption. It returns false for the empty one.

@@ -120,8 +120,13 @@ func (w *World) noteRecoveredDisk() {
 
 // archiveForeignTimeline lets a test restore leave its timeline in the cluster's archive.
 func (w *World) archiveForeignTimeline(*node, time.Duration) {
-	if l := w.writableNode(); l != nil && w.source == nil && !w.hasProfile(Wiped) {
-		w.logf("a test restore of %s archives its timeline", l.name)
-		l.server.ArchiveForeignTimeline()
+	l := w.writableNode()
+	if l == nil || w.source != nil || w.hasProfile(Wiped) {
+		return
 	}
+	if c, err := w.cluster(); err == nil && c.Status.Timeline == 0 && w.exempt(exemptNoKnownTimeline) {
+		return
+	}
+	w.logf("a test restore of %s archives its timeline", l.name)
+	l.server.ArchiveForeignTimeline()
 }
