@@ -164,6 +164,8 @@ var (
 		"the newer timeline lacks more than maximum_lag_on_failover, and the message names the failover to run")
 	exemptBranchByHand = newExemption("cycle-after-promotion-by-hand", "safety 15.1",
 		"a member that was promoted by hand waits in vacant.left-behind for the WAL of the other branch; W")
+	exemptAwaitsNamesake = newExemption("cycle-through-shared-name", "A11",
+		"a member waits in vacant.left-behind for WAL that another host of the awaited name has; W")
 	exemptEarlierElection = newExemption("cycle-of-earlier-election", "safety 15.1",
 		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
 	exemptEndedWait = newExemption("cycle-of-ended-wait", "safety 15.1",

@@ -67,6 +67,13 @@ func (w *World) hasFaultyNamesake() bool {
 	return one.server.PID() != 0 && other.server.PID() != 0 || w.hasRunningNamesake(one) && one.agent != nil
 }
 
+// hasNamesakeAhead reports whether another host with the name of n has more WAL.
+func (n *node) hasNamesakeAhead() bool {
+	return slices.ContainsFunc(n.w.nodes, func(other *node) bool {
+		return other != n && other.memberName == n.memberName && isAhead(other, n)
+	})
+}
+
 // hasRunningNamesake reports whether another agent runs under the name of n.
 func (w *World) hasRunningNamesake(n *node) bool {
 	return slices.ContainsFunc(w.nodes, func(other *node) bool {

@@ -56,6 +56,8 @@ func (a *agent) whyWaitIsHarmless(n *node) exemption {
 		return exemptTwoBranches
 	case a.rule == "vacant.left-behind" && a.n.isOnBranchMadeByHand():
 		return exemptBranchByHand
+	case a.rule == "vacant.left-behind" && n.hasNamesakeAhead():
+		return exemptAwaitsNamesake
 	}
 	return ""
 }
