@@ -350,3 +350,17 @@ func (w *World) wasLostByLastLeader(n *node, row int) bool {
 	return w.rows[row-1].end.Timeline < n.election.timeline &&
 		!slices.ContainsFunc(w.commits, func(c commit) bool { return c.row == row })
 }
+
+// forgetLostRows runs when an operator replaces the cluster's data. A row that was judged as lost
+// may have come back with a former primary. The new data do not owe it, unless kept lists it.
+func (w *World) forgetLostRows(kept []commit) {
+	isOwed := map[int]bool{}
+	for _, c := range slices.Concat(w.commits, kept) {
+		isOwed[c.row] = true
+	}
+	for i := range w.rows {
+		if !isOwed[i+1] {
+			w.rows[i].ackedAt = time.Time{}
+		}
+	}
+}

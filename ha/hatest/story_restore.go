@@ -101,6 +101,7 @@ func (w *World) followRestore() {
 		return
 	}
 	x.committed, x.discarded, w.release, w.restartedStandby = c.Restore.ID, nil, nil, nil
+	w.forgetLostRows(x.former)
 	before := w.commits
 	if c.Restore.Undoes == "" {
 		x.former = before

@@ -86,6 +86,7 @@ func (w *World) followUpgrade() {
 		return
 	}
 	w.restores.committed, w.restores.discarded = x.committed, nil
+	w.forgetLostRows(x.former)
 	before := w.commits
 	for _, c := range before {
 		if !slices.ContainsFunc(x.former, func(kept commit) bool { return kept.row == c.row }) {
