@@ -93,6 +93,8 @@ func (g *guard) arm(pid int, o ha.FenceOrder) (refusal string) {
 	}
 	if pid != g.target && g.target != 0 {
 		g.n.server.Sweep()
+	}
+	if pid != g.target && g.armed { // the orders for another process no longer count
 		g.newestFast = o.Fast
 	}
 	g.armed, g.target, g.order = true, pid, o

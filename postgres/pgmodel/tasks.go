@@ -218,6 +218,7 @@ func (j *Job) start() {
 		j.fail(errors.New("the guard does not take the server"))
 		return
 	}
+	j.caller.Reached(postgres.Phase{Name: postgres.PhaseStarting})
 	j.cancel = func() {
 		if s.pid == pid && !s.ready {
 			s.Kill()

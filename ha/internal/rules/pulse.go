@@ -53,24 +53,13 @@ func pulseObserve(now time.Time, v *state.View) Verdict {
 	case !v.Before(now, v.Local.Sent.Add(v.Settings.LoopWait)):
 		return act("the periodic check of the server is due", state.Observe{})
 	case v.StartsAsPrimary() && v.Local.Obs.Postmaster == nil &&
-		!v.Before(now, v.Local.Sent.Add(postmasterSearchInterval(v))):
+		!v.Before(now, v.Local.Sent.Add(5*state.RetryInterval)):
 		return act("a server is starting: the fence needs to know its process", state.Observe{})
 	case !v.Before(now, streamResumedCheckAt(v)) && v.Local.Sent.Before(streamResumedCheckAt(v)):
 		return act("the standby is streaming again: checking whether it replays the WAL that it receives",
 			state.Observe{})
 	}
 	return pass("observed a moment ago")
-}
-
-// postmasterSearchInterval is how often to look for the process of a primary that is being started.
-// The guard's deadline cannot be extended before that is known, and with a short ttl and a watchdog
-// it may be less than half a second away.
-func postmasterSearchInterval(v *state.View) time.Duration {
-	const usual = 5 * state.RetryInterval
-	if !v.Fence.Armed {
-		return usual
-	}
-	return min(max(v.Fence.Order.Kill.Sub(v.Fence.Order.At)/8, state.RetryInterval), usual)
 }
 
 // streamResumedCheckAt is when a standby that streams again is observed once more. A restarted
