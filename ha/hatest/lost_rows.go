@@ -336,7 +336,9 @@ func (w *World) checkMostRecentWAL(n *node) {
 		if i < 0 || w.exempt(w.whyForced(n)) || w.exempt(e.exemption) {
 			continue
 		}
-		if r := w.rows[e.log[i].Row-1]; !w.exempt(r.exemption) {
+		r := w.rows[e.log[i].Row-1]
+		isRivalRow := r.end.Timeline == n.election.ownTimeline && n.wasPromotedByHandTo(r.end.Timeline)
+		if !w.exempt(r.exemption) && !(isRivalRow && w.exempt(exemptManualBranch)) {
 			w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, which %s had when it decided to lead",
 				n.name, r.row, w.clock.Now.Sub(r.ackedAt).Seconds(), e.name)
 		}

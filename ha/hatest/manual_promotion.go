@@ -29,10 +29,10 @@ func (n *node) promoteByHand() error {
 	return err
 }
 
-// isOnBranchMadeByHand reports whether n is still on the timeline to which it was promoted by hand.
-func (n *node) isOnBranchMadeByHand() bool {
+// wasPromotedByHandTo reports whether n has taken that timeline in a manual promotion.
+func (n *node) wasPromotedByHandTo(t postgres.Timeline) bool {
 	return slices.ContainsFunc(n.w.manualPromotions, func(p manualPromotion) bool {
-		return p.n == n && p.at.Timeline == n.server.Position().Timeline
+		return p.n == n && p.at.Timeline == t
 	})
 }
 

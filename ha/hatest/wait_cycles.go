@@ -54,7 +54,7 @@ func (a *agent) whyWaitIsHarmless(n *node) exemption {
 		return exemptWaitForReplay
 	case a.rule == "vacant.behind" && strings.Contains(a.machine.Brief().Reason.Text, branchAdvice):
 		return exemptTwoBranches
-	case a.rule == "vacant.left-behind" && a.n.isOnBranchMadeByHand():
+	case a.rule == "vacant.left-behind" && a.n.wasPromotedByHandTo(a.n.server.Position().Timeline):
 		return exemptBranchByHand
 	case a.rule == "vacant.left-behind" && n.hasNamesakeAhead():
 		return exemptAwaitsNamesake
