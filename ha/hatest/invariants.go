@@ -116,6 +116,8 @@ func (w *World) checkEnd() {
 	switch {
 	case w.hasNoCompleteCopy():
 		w.leaveToOperator(exemptNewestCopyLost, "no member of the standby cluster has a complete copy")
+	case w.followsSource() && w.hasLostDataAndStore():
+		w.leaveToOperator(exemptNothingLeft, "the standby cluster has lost its keys and all its data")
 	case w.followsSource():
 		w.checkStandbyEnd()
 	default:

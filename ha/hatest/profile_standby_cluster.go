@@ -176,6 +176,13 @@ func (w *World) hasNoCompleteCopy() bool {
 	return c.Leader == nil && !slices.ContainsFunc(w.nodes, canCopyAgain)
 }
 
+// hasLostDataAndStore reports whether nothing is left of the cluster, and no member may create it.
+func (w *World) hasLostDataAndStore() bool {
+	c, err := w.cluster()
+	canBegin := func(n *node) bool { return n.server.Observe().DataDir == postgres.DataDirReady || w.mayBootstrap(n) }
+	return err == nil && c.Initialize == nil && !w.storeLostAt.IsZero() && !slices.ContainsFunc(w.nodes, canBegin)
+}
+
 // mayStart is false for a standby with a restartpoint beyond a timeline switch that it knows of.
 func (n *node) mayStart() bool {
 	return n.agent == nil || n.server.PID() != 0 && !n.server.Starting() ||
