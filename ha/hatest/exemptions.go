@@ -193,7 +193,7 @@ var (
 		"the winner's agent started after the store had lost the reservation of the same timeline")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
 		"each copy of a standby cluster is incomplete, and the source is gone or on another branch")
-	exemptNothingLeft = newExemption("end-data-and-store-lost", "A10",
+	exemptNothingLeft = newExemption("end-data-and-store-lost", "C12",
 		"the store of a standby cluster has lost /initialize, and no member has data or may bootstrap")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
 )

@@ -130,7 +130,8 @@ func (j *Job) onSignalled(pid int) {
 // pg_control of a primary says "shutting down" meanwhile.
 func (s *Server) lastCheckpoint(done func()) {
 	pid := s.pid
-	if s.awaitsBackend = s.Faults.StuckBackend; s.awaitsBackend {
+	// No backend is left if an earlier stop has written that checkpoint.
+	if s.awaitsBackend = s.Faults.StuckBackend && !s.Parting(); s.awaitsBackend {
 		s.whenOver(&s.Faults.StuckBackend, func() { s.lastCheckpoint(done) })
 		return
 	}
