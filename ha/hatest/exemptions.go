@@ -74,7 +74,7 @@ var (
 	exemptForgottenCrash = newExemption("row-shown-after-crash", "safety 8",
 		"the agent was restarted between the crash recovery and the rewind")
 	exemptCrashWithoutKey = newExemption("row-shown-without-sync-key", "safety 8",
-		"the server has not run since its crash, and /sync is gone when it is started again")
+		"the server has not run since its crash, and at its start /sync is gone, or names no standby or not this member")
 	exemptClosedAlone = newExemption("row-shown-by-lone-leader", "safety 8",
 		"it has failover slots, /sync has lost its standbys, and no other member has a key")
 )

@@ -143,7 +143,9 @@ func (w *World) cancelWaits() {
 func (w *World) recordUnreplicatedRow(n *node) {
 	c, err := w.cluster()
 	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
-	if n.unreplicatedRow != nil && !n.hasRunWithRow && known == nil && w.exempt(exemptCrashWithoutKey) {
+	key := synchronous.KeyOf(known)
+	isNamed := key.Copies() > 0 && (key.Leader == n.memberName || key.Voters.Has(n.memberName))
+	if n.unreplicatedRow != nil && !n.hasRunWithRow && !isNamed && w.exempt(exemptCrashWithoutKey) {
 		n.unreplicatedRow = nil
 	}
 	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version {
