@@ -75,6 +75,8 @@ var (
 		"the agent was restarted between the crash recovery and the rewind")
 	exemptCrashWithoutKey = newExemption("row-shown-without-sync-key", "safety 8",
 		"the server has not run since its crash, and at its start /sync is gone, or names no standby or not this member")
+	exemptOpenedByRival = newExemption("row-shown-beside-branch-by-hand", "C9",
+		"a standby answers from a branch that was made by hand, and has the number of the leader's timeline")
 	exemptClosedAlone = newExemption("row-shown-by-lone-leader", "safety 8",
 		"it has failover slots, /sync has lost its standbys, and no other member has a key")
 )

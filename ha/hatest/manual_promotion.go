@@ -36,6 +36,15 @@ func (n *node) wasPromotedByHandTo(t postgres.Timeline) bool {
 	})
 }
 
+// sharesTimelineWithManualBranch reports whether another server is still on a branch that was made
+// by hand, and has the number of the timeline of n. Their positions then look comparable.
+func (n *node) sharesTimelineWithManualBranch() bool {
+	t := n.server.Position().Timeline
+	return slices.ContainsFunc(n.w.nodes, func(o *node) bool {
+		return o != n && o.server.Position().Timeline == t && o.wasPromotedByHandTo(t)
+	})
+}
+
 // detectDuplicateTimeline ends the history if n was promoted to the same timeline and position as a
 // manual promotion that it could not know about.
 func (w *World) detectDuplicateTimeline(n *node) {

@@ -175,7 +175,8 @@ func (w *World) checkUnreplicatedRow(n *node) {
 	case !n.server.Writable() || n.server.Orphaned():
 	case n.recoveredBy != nil && n.recoveredBy != n.agent && w.exempt(exemptForgottenCrash):
 		n.unreplicatedRow, n.recoveredBy = nil, nil
-	case n.wasOpenedAlone && w.exempt(exemptClosedAlone):
+	case n.wasOpenedAlone && w.exempt(exemptClosedAlone),
+		n.sharesTimelineWithManualBranch() && w.exempt(exemptOpenedByRival):
 		n.unreplicatedRow = nil
 	default:
 		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unreplicatedRow.Row)
