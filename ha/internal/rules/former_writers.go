@@ -149,12 +149,27 @@ func oldAndNewMembers(v *state.View) formerWriters {
 	return all
 }
 
-// lastLeader is the member that led last, unless that is this node, or it has stopped cleanly. What
-// a restored store says does not count.
+// lastLeader is the member that led last, unless that is this node, or it has stopped cleanly. If
+// the store was replaced in maintenance mode, it may show an earlier leader than the one that we
+// knew, or a later one. So its leader key and its /status count too, but not instead.
 func lastLeader(now time.Time, v *state.View) formerWriters {
-	switch l, lost := &v.Vacancy, v.Pause.Internal.Lost.Leader; {
-	case lost != "":
-		return knownMember(v, lost)
+	last := lastLeaderInStore(now, v)
+	lost := v.Pause.Internal.Lost.Leader
+	if lost == "" {
+		return last
+	}
+	all := knownMember(v, lost)
+	for _, name := range []string{v.Vacancy.LastName, v.Store.Cluster.Status.Leader} {
+		if name != "" && name != v.Self.Name && len(last) > 0 {
+			maps.Copy(all, knownMember(v, name))
+		}
+	}
+	return all
+}
+
+// lastLeaderInStore is lastLeader as far as the present store shows it.
+func lastLeaderInStore(now time.Time, v *state.View) formerWriters {
+	switch l := &v.Vacancy; {
 	case isHandoverComplete(now, v):
 	case l.Unseen || l.LastName == "": // as after a reboot
 		return lastLeaderInStatus(v)
