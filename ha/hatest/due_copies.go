@@ -81,7 +81,8 @@ func (d duty) whyNoStream(n, l *node) exemption {
 		return exemptCopyUnsound
 	case s.Unserved(l.server):
 		return exemptCopyUnserved
-	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)):
+	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)),
+		d.isCascadeBlocked(n) && o.SQL != nil && o.SQL.Replayed < o.SQL.Received: // the model's replay waits for it
 		return exemptCopyCascades
 	case hasData && isPrefix && o.Standby && !s.RefusesTimeline() && !s.NeedsWALRemovedBy(l.server):
 		return d.whyLeaderIsUnknown(n, l)

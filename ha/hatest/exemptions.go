@@ -25,6 +25,8 @@ var (
 		"the winner's agent started after the restore, while the last leader was cut off; for W after the restore")
 	exemptStartAfterWipe = newExemption("primary-after-wipe-in-failsafe", "A8",
 		"the leader is cut off in failsafe mode, and all other agents first read the store after its wipe")
+	exemptMissedRemoval = newExemption("primary-after-missed-removal", "A8",
+		"the winner was cut off from the store when /failsafe dropped it, and the store then lost its keys")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
 		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
 )
@@ -63,7 +65,7 @@ var (
 		"the winner has not read its member key yet, within 10 s of a fault")
 	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",
 		"its tags, disk, watchdog, /sync or /failsafe bar it, it has no member key, or its agent is shutting down, "+
-			"or has just said so")
+			"or has just said so, or it was paused when it last answered, less than three seconds ago")
 	exemptNamesake     = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 	exemptReplacedData = newExemption("loss-standby-data-replaced", "C6",
 		"its server is stopped, and an upgrade or its rollback has given the cluster another system identifier")
@@ -153,7 +155,7 @@ var (
 	exemptCopySourceUnready = newExemption("no-copy-source-unready", "safety 8",
 		"a rewind or a clone needs a primary that is open, and completes a checkpoint")
 	exemptCopyCascades = newExemption("no-copy-cascade-blocked", "C12",
-		"its upstream sends nothing, and it starts, its archive hangs, or the leader lacks the store")
+		"its upstream sends nothing, and it starts or replays, its archive hangs, or the leader lacks the store")
 	exemptCopyAsynchronous = newExemption("no-copy-synchronous", "risk 2",
 		"the leader lacks the store or SQL, or the standby cascades, exits or lacks the store")
 )

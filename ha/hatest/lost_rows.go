@@ -52,6 +52,10 @@ func (w *World) noteFailoverRequest(f dcs.Failover) {
 
 // checkLostRows judges the acknowledged rows that a new primary lacks, and forgets them.
 func (w *World) checkLostRows(n *node) {
+	isExemptRival := func(o *node) bool { return o != n && o.server.Writable() && w.endsByLostKeys(o, n) }
+	if n.server.Writable() && slices.ContainsFunc(w.nodes, isExemptRival) {
+		return // the history has ended, and n lacks the rows that the other primary has acknowledged
+	}
 	var lost []commit
 	w.commits = slices.DeleteFunc(w.commits, func(c commit) bool {
 		isLost := !n.server.Has(w.rows[c.row-1].record)
@@ -167,6 +171,9 @@ type election struct {
 
 	lacksReleasedWAL bool // and so do all others that take part
 	sawStoreChange   bool // its agent knew that the store was wiped or restored
+	// mayHaveMissedRemoval says that its agent had lost the store before that, and last saw itself
+	// in /failsafe.
+	mayHaveMissedRemoval bool
 }
 
 // standbySnapshot is a standby's WAL at one moment.
@@ -178,10 +185,11 @@ type standbySnapshot struct {
 
 // poll is an agent's last poll of a member.
 type poll struct {
-	isOpen bool // it has no result yet
-	at     time.Time
-	answer ha.PeerAnswer
-	log    []pgmodel.Record // the member's WAL when it answered
+	isOpen    bool // it has no result yet
+	wasPaused bool // the member was paused when it answered
+	at        time.Time
+	answer    ha.PeerAnswer
+	log       []pgmodel.Record // the member's WAL when it answered
 }
 
 // rowSettleTime is how long before the decision to lead a row must have been acknowledged to count.
@@ -193,6 +201,7 @@ func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
 	v := (*state.View)(a.machine.View())
 	e.longestTTL, e.sawStoreChange = v.LongestTTL(a.now()), v.StoreChanged()
+	e.mayHaveMissedRemoval = v.Changed.Blind && v.Changed.Failsafe[a.n.memberName] != ""
 	if c, err := w.cluster(); err == nil {
 		e.published, e.timeline = postgres.LSN(c.Status.Optime), postgres.Timeline(c.Status.Timeline)
 	}
@@ -241,6 +250,9 @@ func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
 	p := a.polls[n.memberName]
 	if p.answer.NoData && p.at.Sub(n.cloneEndedAt) <= time.Second {
 		return exemptJustCloned
+	}
+	if p.wasPaused && w.clock.Now.Sub(p.at) < rowSettleTime {
+		return exemptMayNotLead
 	}
 	c, err := w.cluster()
 	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil

@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 	a.polls[name] = last
 	var log []pgmodel.Record
 	reply := func(answer ha.PeerAnswer) {
-		p := poll{at: w.clock.Now, log: log}
+		p := poll{at: w.clock.Now, log: log, wasPaused: slices.Contains(w.settings().PausedMembers, name)}
 		if answer.Scope == "sim" && answer.SelfName == name { // else the member itself has not answered
 			p.answer = answer
 		}

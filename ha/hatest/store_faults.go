@@ -122,7 +122,7 @@ func (w *World) isOutdated(key *dcs.Sync) bool {
 // endsByLostKeys ends the history if x and y both write after a loss of keys that is exempt.
 func (w *World) endsByLostKeys(x, y *node) bool {
 	return w.endsByUnknownTTL(x, y) || w.endsByLostPause(x, y) || w.endsByRestoredStore(x, y) ||
-		w.endsByWipeInFailsafe(x, y)
+		w.endsByWipeInFailsafe(x, y) || w.endsByMissedRemoval(x, y)
 }
 
 // endsByUnknownTTL ends the history if x and y both write because the store has lost the key of the
@@ -135,10 +135,37 @@ func (w *World) endsByUnknownTTL(x, y *node) bool {
 		x, y = y, x
 	}
 	hasWaited := y.election.at.Sub(w.storeLostAt) >= y.election.longestTTL
-	if !hasWaited || x.election.at.After(w.storeLostAt) || w.clock.Now.Sub(w.storeLostAt) >= w.longestTTL {
+	// A new agent takes the key again, but the guard keeps the deadline of the key that was lost.
+	hasOldLease := !x.election.at.After(w.storeLostAt) || x.hasGuardFromBefore(w.storeLostAt)
+	if !hasWaited || !hasOldLease || w.clock.Now.Sub(w.storeLostAt) >= w.longestTTL {
 		return false
 	}
 	w.leaveToOperator(exemptUnknownTTL, y.name+" has missed a change of ttl, and the store has lost the key of "+x.name)
+	return true
+}
+
+// hasGuardFromBefore reports whether the guard of n has a deadline that no lease since the loss of
+// the store can have given it.
+func (n *node) hasGuardFromBefore(lost time.Time) bool {
+	return slices.ContainsFunc(n.guards, func(g *guard) bool {
+		isLonger := g.order.Kill.Sub(g.order.At) > n.election.longestTTL
+		return !g.dead && g.armed && g.isTargetAlive() && isLonger && g.order.Kill.Before(lost.Add(n.w.longestTTL))
+	})
+}
+
+// endsByMissedRemoval ends the history if x and y both write because the one leads in failsafe mode
+// without the other, which could not read that in /failsafe before the store lost its keys (A8).
+func (w *World) endsByMissedRemoval(x, y *node) bool {
+	if x.election.at.After(y.election.at) {
+		x, y = y, x
+	}
+	if w.opts.Profile == scripted || x.agent == nil || w.reachesStore(x) || !y.election.mayHaveMissedRemoval {
+		return false
+	}
+	if v := x.agent.machine.View(); !v.Lease.Auth.ByFailsafe || v.Failsafe.Members[y.memberName] != "" {
+		return false
+	}
+	w.leaveToOperator(exemptMissedRemoval, y.name+" had not read that "+x.name+" had removed it from /failsafe")
 	return true
 }
 
