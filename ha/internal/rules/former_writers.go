@@ -149,27 +149,25 @@ func oldAndNewMembers(v *state.View) formerWriters {
 	return all
 }
 
-// lastLeader is the member that led last, unless that is this node, or it has stopped cleanly. If
-// the store was replaced in maintenance mode, it may show an earlier leader than the one that we
-// knew, or a later one. So its leader key and its /status count too, but not instead.
-func lastLeader(now time.Time, v *state.View) formerWriters {
-	last := lastLeaderInStore(now, v)
-	lost := v.Pause.Internal.Lost.Leader
-	if lost == "" {
-		return last
-	}
-	all := knownMember(v, lost)
-	for _, name := range []string{v.Vacancy.LastName, v.Store.Cluster.Status.Leader} {
-		if name != "" && name != v.Self.Name && len(last) > 0 {
+// possiblePausedLeaders are all other members that this node knows of, after the store was wiped or
+// restored in maintenance mode. The leader that it knew may have had a successor, which it has
+// missed, or which the store has lost again.
+func possiblePausedLeaders(v *state.View) formerWriters {
+	all := oldAndNewMembers(v)
+	for _, name := range []string{v.Pause.Internal.Lost.Leader, v.Vacancy.LastName, v.Store.Cluster.Status.Leader} {
+		if name != "" && name != v.Self.Name {
 			maps.Copy(all, knownMember(v, name))
 		}
 	}
 	return all
 }
 
-// lastLeaderInStore is lastLeader as far as the present store shows it.
-func lastLeaderInStore(now time.Time, v *state.View) formerWriters {
+// lastLeader is the member that led last, unless that is this node, or it has stopped cleanly. If a
+// store was lost in maintenance mode, it may be any member.
+func lastLeader(now time.Time, v *state.View) formerWriters {
 	switch l := &v.Vacancy; {
+	case v.Pause.Internal.Lost.Leader != "":
+		return possiblePausedLeaders(v)
 	case isHandoverComplete(now, v):
 	case l.Unseen || l.LastName == "": // as after a reboot
 		return lastLeaderInStatus(v)

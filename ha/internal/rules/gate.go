@@ -291,15 +291,14 @@ func vacantStoreChanged(now time.Time, v *state.View) writers {
 	return w
 }
 
-// vacantPauseLost waits for the member that was the leader in maintenance mode, if the DCS was
-// restored during that mode. That leader has no guard, so the wait ends only when it reports that
-// it does not accept writes, or with a manual failover (safety 9.4).
+// vacantPauseLost waits for all members that this node knows, if the DCS was wiped or restored in
+// maintenance mode. Any of them may have led last, and has no guard then. So the wait ends only
+// when each reports that it does not accept writes, or with a manual failover (safety 9.4).
 func vacantPauseLost(_ time.Time, v *state.View) writers {
-	last := v.Pause.Internal.Lost.Leader
-	if last == "" {
+	if v.Pause.Internal.Lost.Leader == "" {
 		return writers{}
 	}
-	return writers{members: knownMember(v, last), since: electionSince(v), operator: true,
+	return writers{members: possiblePausedLeaders(v), since: electionSince(v), operator: true,
 		why: "the DCS was restored in maintenance mode, and {member} may still accept writes without a guard " +
 			"(if its server is down: tanistctl failover --candidate " + v.Self.Name + ")"}
 }
