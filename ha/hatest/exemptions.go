@@ -34,7 +34,8 @@ var (
 // Acknowledged rows are lost.
 var (
 	exemptNamedCandidate = newExemption("loss-named-candidate", "C17",
-		"only the member that a failover names, for a minute or while the request stands")
+		"only the member that a failover names, for a minute, while the request stands, "+
+			"or until its interrupted promotion has ended")
 	exemptManualBranch = newExemption("loss-branch-made-by-hand", "A5",
 		"rows that either of the two branches lacks")
 	exemptSyncKeyLost = newExemption("loss-sync-key-lost", "C17",
@@ -206,7 +207,7 @@ var (
 var (
 	exemptGuardInMaintenance = newExemption("stop-guard-in-maintenance", "C18",
 		"its agent was frozen or lacked the key until a second ago, or carries out an order; "+
-			"or the guard of a standby took its order too late")
+			"or the guard took its order too late")
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"processes outlived the postmaster or SIGKILL; or a disk hung until less than a second ago")

@@ -333,12 +333,12 @@ func (g *guard) isArmedAfterMaintenance() bool {
 
 // couldNotBeDismissed reports whether the agent had no chance to dismiss this guard in maintenance
 // mode: it was frozen, carries out an order, or is a new one that has not taken the leader key
-// over. Nor does it dismiss a standby's guard that has acknowledged no order. The guard then still
-// acts (C18).
+// over. Nor does it dismiss a guard that has not acknowledged its orders. The guard then still acts
+// (C18).
 func (g *guard) couldNotBeDismissed() bool {
 	n := g.n
 	v := n.agent.machine.View()
-	if _, isStandby := n.server.StandbySince(); v.Order != nil || isStandby && !v.Fence.Armed && v.Fence.Failures > 0 {
+	if v.Order != nil || !v.Fence.Armed && v.Fence.Failures > 0 {
 		return true
 	}
 	if g.owner != n.agent {

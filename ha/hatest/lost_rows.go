@@ -207,8 +207,10 @@ func (w *World) recordElection(a *agent) {
 	}
 	e.ownTimeline = a.n.server.Position().Timeline
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
+	// A named member has rewritten /sync, so it is elected again if its promotion was interrupted.
+	isStillNamed := a.n.election.wasNamed && w.lastHolder == a.n && a.n.election.ownTimeline == e.ownTimeline
 	a.n.election = election{}
-	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
+	e.wasNamed = isStillNamed || w.whyForced(a.n) == exemptNamedCandidate
 	for _, n := range w.nodes {
 		_, isStandby := n.server.StandbySince()
 		switch {

@@ -19,6 +19,9 @@ func (w *World) endMaintenance() {
 		w.clock.After(time.Second, w.endMaintenance)
 		return
 	}
+	if !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > forceResumeAfter {
+		w.calmAt = w.clock.Now // the election begins only now
+	}
 	if w.hasProfile(Combined) && w.rng.IntN(2) == 0 { // as Patroni's tools do: the end time stays
 		w.patchConfig(func(doc map[string]any) { delete(doc, "pause") })
 		return

@@ -18,7 +18,9 @@ const Wiped Profile = "wiped"
 // wipedFault wipes or restores the store, sometimes while a node is cut off, or injects another
 // fault.
 func (w *World) wipedFault(n *node) {
-	n = w.leaderOr(n)
+	if n = w.leaderOr(n); n.isUnguarded && n.isExemptFromFaults() {
+		return
+	}
 	n.lastFaultAt = w.clock.Now
 	long := w.randDuration(2*time.Second, 50*time.Second)
 	switch w.rng.IntN(12) {
