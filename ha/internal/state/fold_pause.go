@@ -22,14 +22,15 @@ func foldPauseRead(now time.Time, v *View) {
 	}
 }
 
-// unguardedLeader names the other member whose server may run without a guard, as far as the last
-// read shows. It is empty if there is none, or it is unknown.
+// unguardedLeader names the member that led last in maintenance mode, as far as the last read
+// shows. It is empty outside that mode, or if that member is unknown. A leader that has stopped
+// counts, and so does this node: a successor without a guard may follow while we are cut off.
 func unguardedLeader(v *View) string {
 	l := &v.Vacancy
 	switch {
 	case v.Pause.Read.IsZero() || v.Pause.Internal.Lost.Leader != "":
 		return v.Pause.Internal.Lost.Leader
-	case l.Ended || l.Unseen || l.LastName == v.Self.Name || v.Settings.StandbyCluster:
+	case l.Unseen || v.Settings.StandbyCluster:
 		return ""
 	}
 	return l.LastName

@@ -20,3 +20,16 @@ func TestPauseStartsNoPausedMember(t *testing.T) {
 		}
 	}
 }
+
+// The member that led in a pause may get a successor at any time, so a loss of the store counts
+// whatever has become of that member.
+func TestLostPauseCountsAStoppedLeader(t *testing.T) {
+	for _, last := range []Vacancy{{LastName: "b"}, {LastName: "b", Ended: true}, {LastName: "a"}} {
+		v := &View{Vacancy: last}
+		v.Self.Name, v.Pause.Read = "a", time.Unix(1, 0)
+		foldLostPause(time.Unix(2, 0), v, unguardedLeader(v), true)
+		if got := v.Pause.Internal.Lost.Leader; got != last.LastName {
+			t.Errorf("after %+v, the pause was lost under %q", last, got)
+		}
+	}
+}
