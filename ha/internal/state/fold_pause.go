@@ -22,10 +22,10 @@ func foldPauseRead(now time.Time, v *View) {
 	}
 }
 
-// unguardedLeader names the member that led last in maintenance mode, as far as the last read
+// lastPausedLeader names the member that led last in maintenance mode, as far as the last read
 // shows. It is empty outside that mode, or if that member is unknown. A leader that has stopped
 // counts, and so does this node: a successor without a guard may follow while we are cut off.
-func unguardedLeader(v *View) string {
+func lastPausedLeader(v *View) string {
 	l := &v.Vacancy
 	switch {
 	case v.Pause.Read.IsZero() || v.Pause.Internal.Lost.Leader != "":
@@ -37,11 +37,11 @@ func unguardedLeader(v *View) string {
 }
 
 // foldLostPause remembers who led in maintenance mode when the store was restored, until that store
-// has a leader. unguarded is the unguardedLeader from before this read.
-func foldLostPause(now time.Time, v *View, unguarded string, isRestored bool) {
+// has a leader. leader is the lastPausedLeader from before this read.
+func foldLostPause(now time.Time, v *View, leader string, isRestored bool) {
 	p, c := &v.Pause, &v.Store.Cluster
-	if isRestored && unguarded != "" {
-		p.Internal.Lost = LostPause{Leader: unguarded, Read: c.Version, Since: now}
+	if isRestored && leader != "" {
+		p.Internal.Lost = LostPause{Leader: leader, Read: c.Version, Since: now}
 	}
 	if p.Internal.Lost.Leader != "" && v.hasLeaderSince(now, p.Internal.Lost.Read, p.Internal.Lost.Since) {
 		p.Internal.Lost = LostPause{}

@@ -27,7 +27,7 @@ func TestLostPauseCountsAStoppedLeader(t *testing.T) {
 	for _, last := range []Vacancy{{LastName: "b"}, {LastName: "b", Ended: true}, {LastName: "a"}} {
 		v := &View{Vacancy: last}
 		v.Self.Name, v.Pause.Read = "a", time.Unix(1, 0)
-		foldLostPause(time.Unix(2, 0), v, unguardedLeader(v), true)
+		foldLostPause(time.Unix(2, 0), v, lastPausedLeader(v), true)
 		if got := v.Pause.Internal.Lost.Leader; got != last.LastName {
 			t.Errorf("after %+v, the pause was lost under %q", last, got)
 		}

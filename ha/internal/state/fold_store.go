@@ -129,7 +129,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	}
 	missed := s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
 	// A store may be empty first, and get the backup later.
-	unguarded, isRestored := unguardedLeader(v), v.StoreChanged() && s.Cluster.Config == nil
+	pausedLeader, isRestored := lastPausedLeader(v), v.StoreChanged() && s.Cluster.Config == nil
 	if foldStoreChanged(now, v, &e.Cluster) {
 		missed, isRestored = false, true
 	}
@@ -167,7 +167,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	}
 	foldClaimSeen(v)
 	foldPauseRead(now, v)
-	foldLostPause(now, v, unguarded, isRestored)
+	foldLostPause(now, v, pausedLeader, isRestored)
 }
 
 // foldClaimSeen compares /initialize in a linearizable read with our claim. An empty key that is
