@@ -146,7 +146,8 @@ func TestSameSeedSameHistory(t *testing.T) {
 	}
 }
 
-// TestKnownSeeds plays the histories that found a bug once.
+// TestKnownSeeds plays the histories that found a bug once. Each must play to its end, unless its
+// line names the exemption that ends it.
 //
 //tier:slow
 func TestKnownSeeds(t *testing.T) {
@@ -171,7 +172,14 @@ func TestKnownSeeds(t *testing.T) {
 			t.Fatalf("testdata/seeds.txt: %q: want a seed and what it found", lines.Text())
 		}
 		t.Run(words[0], func(t *testing.T) {
-			if r := Run(Options{Seed: seed, Profile: Profile(profile)}); r.Violation+r.NeedsPerson != "" {
+			r := Run(Options{Seed: seed, Profile: Profile(profile)})
+			end, isEnded := strings.CutPrefix(words[1], "ends:")
+			if isEnded && r.exemptions[exemption(end)] {
+				r.NeedsPerson = ""
+			} else if isEnded {
+				t.Errorf("the history no longer needs the exemption %s (hint: find another seed for it)", end)
+			}
+			if r.Violation+r.NeedsPerson != "" {
 				t.Errorf("%s\n%s", r.Violation+r.NeedsPerson, lastLines(r.Log))
 			}
 		})
