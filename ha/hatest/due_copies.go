@@ -61,7 +61,8 @@ func (d duty) canStream(n, l *node) bool {
 	if n == nil || n == l || !n.Reaches(l.name) {
 		return false
 	}
-	return n.server.StreamsFrom(l.server) || n.replicateFrom == "" && d.whyNoStream(n, l) == ""
+	streams := n.server.StreamsFrom(l.server) && !n.server.Stopping() // a shutdown ends the WAL receiver first
+	return streams || n.replicateFrom == "" && d.whyNoStream(n, l) == ""
 }
 
 // whyNoStream returns the exemption under which the agent of n need not make its server stream from
@@ -82,7 +83,7 @@ func (d duty) whyNoStream(n, l *node) exemption {
 	case s.Unserved(l.server):
 		return exemptCopyUnserved
 	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)),
-		d.isCascadeBlocked(n) && o.SQL != nil && o.SQL.Replayed < o.SQL.Received: // the model's replay waits for it
+		d.isCascadeBlocked(n) && n.replayAwaitsUpstream():
 		return exemptCopyCascades
 	case hasData && isPrefix && o.Standby && !s.RefusesTimeline() && !s.NeedsWALRemovedBy(l.server):
 		return d.whyLeaderIsUnknown(n, l)
@@ -110,4 +111,11 @@ func (d duty) whyLeaderIsUnknown(n, l *node) exemption {
 		return ""
 	}
 	return exemptCopyWithoutStore
+}
+
+// replayAwaitsUpstream reports whether the model holds back the last records of n, as it does until
+// the upstream answers. PostgreSQL would replay them.
+func (n *node) replayAwaitsUpstream() bool {
+	sql := n.server.Observe().SQL
+	return n.server.Faults.Unapplied > 0 && sql != nil && !sql.ReplayPaused && sql.Replayed < sql.Received
 }

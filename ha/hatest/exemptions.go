@@ -26,9 +26,10 @@ var (
 	exemptStartAfterWipe = newExemption("primary-after-wipe-in-failsafe", "A8",
 		"the leader is cut off in failsafe mode, and all other agents first read the store after its wipe")
 	exemptMissedRemoval = newExemption("primary-after-missed-removal", "A8",
-		"the winner was cut off from the store when /failsafe dropped it, and the store then lost its keys")
+		"the winner lacked the store from before /failsafe dropped it until the keys were lost, and waited for W")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
-		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
+		"the store lost a leader key on which a lease or a guard still relies, and the winner has waited for "+
+			"the shorter ttl that it knew")
 )
 
 // Acknowledged rows are lost.
@@ -156,7 +157,8 @@ var (
 	exemptCopySourceUnready = newExemption("no-copy-source-unready", "safety 8",
 		"a rewind or a clone needs a primary that is open, and completes a checkpoint")
 	exemptCopyCascades = newExemption("no-copy-cascade-blocked", "C12",
-		"its upstream sends nothing, and it starts or replays, its archive hangs, or the leader lacks the store")
+		"its upstream sends nothing, and it starts, its archive hangs, the leader lacks the store, "+
+			"or the model holds its replay back for that upstream")
 	exemptCopyAsynchronous = newExemption("no-copy-synchronous", "risk 2",
 		"the leader lacks the store or SQL, or the standby cascades, exits or lacks the store")
 )

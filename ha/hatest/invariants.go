@@ -62,6 +62,9 @@ func (w *World) noteWritable(n *node) {
 		w.checkLostRows(n)
 		w.checkVersion(n)
 	}
+	if n.hasRivalPrimary && n.hasOutlivedRivals() {
+		n.hasRivalPrimary = false
+	}
 	if n.hasRivalPrimary && (w.settings().Paused || !w.reachesStore(n)) {
 		w.rivalsUnmanagedAt = w.clock.Now
 	}

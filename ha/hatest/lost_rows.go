@@ -171,8 +171,8 @@ type election struct {
 
 	lacksReleasedWAL bool // and so do all others that take part
 	sawStoreChange   bool // its agent knew that the store was wiped or restored
-	// mayHaveMissedRemoval says that its agent had lost the store before that, and last saw itself
-	// in /failsafe.
+	// mayHaveMissedRemoval says that its agent had lost the store before that, last saw itself in
+	// /failsafe, and has waited for W.
 	mayHaveMissedRemoval bool
 }
 
@@ -201,14 +201,16 @@ func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
 	v := (*state.View)(a.machine.View())
 	e.longestTTL, e.sawStoreChange = v.LongestTTL(a.now()), v.StoreChanged()
-	e.mayHaveMissedRemoval = v.Changed.Blind && v.Changed.Failsafe[a.n.memberName] != ""
+	e.mayHaveMissedRemoval = v.Changed.Blind && v.Changed.Failsafe[a.n.memberName] != "" &&
+		a.now().Sub(v.Changed.Since) >= e.longestTTL
 	if c, err := w.cluster(); err == nil {
 		e.published, e.timeline = postgres.LSN(c.Status.Optime), postgres.Timeline(c.Status.Timeline)
 	}
 	e.ownTimeline = a.n.server.Position().Timeline
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	// A named member has rewritten /sync, so it is elected again if its promotion was interrupted.
-	isStillNamed := a.n.election.wasNamed && w.lastHolder == a.n && a.n.election.ownTimeline == e.ownTimeline
+	isStillNamed := a.n.election.wasNamed && w.lastHolder == a.n && a.n.election.ownTimeline == e.ownTimeline &&
+		!w.followsSource()
 	a.n.election = election{}
 	e.wasNamed = isStillNamed || w.whyForced(a.n) == exemptNamedCandidate
 	for _, n := range w.nodes {

@@ -20,7 +20,7 @@ func (w *World) endMaintenance() {
 		return
 	}
 	if !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > forceResumeAfter {
-		w.calmAt = w.clock.Now // the election begins only now
+		w.calmAt = laterOf(w.calmAt, w.clock.Now) // the election begins only now
 	}
 	if w.hasProfile(Combined) && w.rng.IntN(2) == 0 { // as Patroni's tools do: the end time stays
 		w.patchConfig(func(doc map[string]any) { delete(doc, "pause") })

@@ -39,9 +39,10 @@ func (n *node) wasPromotedByHandTo(t postgres.Timeline) bool {
 // sharesTimelineWithManualBranch reports whether another server is still on a branch that was made
 // by hand, and has the number of the timeline of n. Their positions then look comparable.
 func (n *node) sharesTimelineWithManualBranch() bool {
-	t := n.server.Position().Timeline
+	t, row := n.server.Position().Timeline, n.w.rows[n.unreplicatedRow.Row-1]
 	return slices.ContainsFunc(n.w.nodes, func(o *node) bool {
-		return o != n && o.server.Position().Timeline == t && o.wasPromotedByHandTo(t)
+		at := o.server.Position()
+		return o != n && at.Timeline == t && at.LSN >= row.end.LSN && o.wasPromotedByHandTo(t)
 	})
 }
 
@@ -84,6 +85,19 @@ func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
 	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
 	return n.hasRivalPrimary && (key == nil || key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
+}
+
+// hasOutlivedRivals reports whether n leads, and all others stream its branch.
+func (n *node) hasOutlivedRivals() bool {
+	w := n.w
+	isApart := func(o *node) bool {
+		log := o.server.Log()
+		follows := o.server.StreamsFrom(n.server) && len(log) > 0 && n.server.Has(log[len(log)-1])
+		return o != n && !o.isRemoved && !follows
+	}
+	key := w.syncKey()
+	return w.lastHolder == n && !w.settings().Paused && (key == nil || key.Leader == n.memberName) &&
+		!slices.ContainsFunc(w.nodes, isApart)
 }
 
 // stopByHand simulates an operator who runs pg_ctl stop on the host.

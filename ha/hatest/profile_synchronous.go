@@ -145,7 +145,8 @@ func (w *World) recordUnreplicatedRow(n *node) {
 	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
 	key := synchronous.KeyOf(known)
 	isNamed := key.Copies() > 0 && (key.Leader == n.memberName || key.Voters.Has(n.memberName))
-	if n.unreplicatedRow != nil && !n.hasRunWithRow && !isNamed && w.exempt(exemptCrashWithoutKey) {
+	hasRead := n.agent.machine.View().Store.Known
+	if n.unreplicatedRow != nil && !n.hasRunWithRow && hasRead && !isNamed && w.exempt(exemptCrashWithoutKey) {
 		n.unreplicatedRow = nil
 	}
 	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version {

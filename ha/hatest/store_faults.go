@@ -164,7 +164,7 @@ func (w *World) endsByMissedRemoval(x, y *node) bool {
 	if w.opts.Profile == scripted || x.agent == nil || w.reachesStore(x) || !y.election.mayHaveMissedRemoval {
 		return false
 	}
-	if v := x.agent.machine.View(); !v.Lease.Auth.ByFailsafe || v.Failsafe.Members[y.memberName] != "" {
+	if !x.leadsByFailsafe() || x.agent.machine.View().Failsafe.Members[y.memberName] != "" {
 		return false
 	}
 	w.leaveToOperator(exemptMissedRemoval, y.name+" had not read that "+x.name+" had removed it from /failsafe")
@@ -194,13 +194,21 @@ func (w *World) endsByWipeInFailsafe(x, y *node) bool {
 	knewStore := func(n *node) bool {
 		return n != x && n.agent != nil && !n.agent.firstReadAt.IsZero() && n.agent.firstReadAt.Before(w.wipedAt)
 	}
-	ledInFailsafe := x.election.at.Before(w.wipedAt) && !w.reachesStore(x) &&
-		x.agent != nil && x.agent.machine.View().Settings.Failsafe
+	ledInFailsafe := x.election.at.Before(w.wipedAt) && !w.reachesStore(x) && x.leadsByFailsafe()
 	if w.opts.Profile == scripted || !ledInFailsafe || slices.ContainsFunc(w.nodes, knewStore) {
 		return false
 	}
 	w.leaveToOperator(exemptStartAfterWipe, y.name+" was started after the store had lost /failsafe of "+x.name)
 	return true
+}
+
+// leadsByFailsafe reports whether n has a valid leader lease from failsafe mode.
+func (n *node) leadsByFailsafe() bool {
+	if n.agent == nil {
+		return false
+	}
+	auth := n.agent.machine.View().Lease.Auth
+	return auth.ByFailsafe && n.agent.now().Before(auth.End())
 }
 
 // missedRestore reports whether the agent of n first read the store after it was restored.
