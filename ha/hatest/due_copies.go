@@ -2,7 +2,9 @@ package hatest
 
 import (
 	"slices"
+	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -93,8 +95,19 @@ func (d duty) whyNoStream(n, l *node) exemption {
 		return exemptCopyWithoutStore
 	case l.server.Observe().Held || l.server.Faults.HungCheckpoint:
 		return exemptCopySourceUnready
+	case !hasData && d.delaysClone(n):
+		return exemptCopyDelayed
 	}
 	return ""
+}
+
+// delaysClone reports whether clones of n have failed so often before the hold that the next one
+// may come too late for it.
+func (d duty) delaysClone(n *node) bool {
+	v := (*state.View)(n.agent.machine.View())
+	last := v.LastResult(postgres.TaskClone)
+	return v.Local.Internal.ClonePause > 45*time.Second && last != nil &&
+		n.agent.now().Sub(last.At) >= d.clock.Now.Sub(d.hold.since)
 }
 
 // isCascadeBlocked reports whether n is to stream from another standby, which cannot serve it.

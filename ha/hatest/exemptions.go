@@ -156,6 +156,8 @@ var (
 		"one of the two lacks the store; in failsafe mode only for a rewind, a clone or an unlisted member")
 	exemptCopySourceUnready = newExemption("no-copy-source-unready", "safety 8",
 		"a rewind or a clone needs a primary that is open, and completes a checkpoint")
+	exemptCopyDelayed = newExemption("no-copy-clone-delayed", "C12",
+		"its clones failed before the hold, and the next waits for over 45 s; an hour at most, or until a reload")
 	exemptCopyCascades = newExemption("no-copy-cascade-blocked", "C12",
 		"its upstream sends nothing, and it starts, its archive hangs, the leader lacks the store, "+
 			"or the model holds its replay back for that upstream")
