@@ -91,7 +91,8 @@ var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
 
 // A standby leader confirms commits for a member of its source.
 var exemptSilentSource = newExemption("name-unchecked", "A13",
-	"the source did not answer before the stream; until the agent has led for two loop_wait and 10 s")
+	"the source did not answer before the stream, or the agent was restarted between its clone and its first start; "+
+		"until the agent has led for two loop_wait and 10 s")
 
 // The archive lacks WAL.
 var exemptUnarchived = newExemption("archive-hole", "C16",
@@ -221,6 +222,8 @@ var (
 		"the agent was short of CPU time during a shutdown, and the watchdog's timeout was at most 2 s")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",
 		"another fault or maintenance mode fell into the outage of the store")
+	exemptRaisedTTL = newExemption("stop-outage-after-raise-of-ttl", "C13",
+		"the primary has a watchdog, and the members accept it for less than its lease; for W after ttl was raised")
 	exemptWorkInMaintenance = newExemption("task-in-maintenance", "safety 9.1, 9.3",
 		"an operator asked for it, or it completes a hand-over or a bootstrap")
 )

@@ -326,10 +326,24 @@ func (w *World) checkFailsafe(writable *node) {
 	for _, n := range w.nodes {
 		f.disturbed = f.disturbed || n.lastFaultAt.After(f.outageStart) && !n.lastFaultAt.Equal(f.outageEnd)
 	}
-	if f.expectedPrimary != writable && !w.isOutageDisturbed() {
+	if f.expectedPrimary != writable && f.expectedPrimary.outlastsPromises() && w.exempt(exemptRaisedTTL) {
+		f.expectedPrimary = nil
+	} else if f.expectedPrimary != writable && !w.isOutageDisturbed() {
 		w.violate("%s is not writable any more, although the store alone was away and all members were well: %s",
 			f.expectedPrimary.name, w.describeNodes())
 	}
+}
+
+// outlastsPromises reports whether n has a watchdog, and a lease from a ttl that was just raised.
+// Promises count for the former ttl then. They do not extend that lease, so the watchdog runs out.
+func (n *node) outlastsPromises() bool {
+	if n.agent == nil {
+		return false
+	}
+	v, now := (*state.View)(n.agent.machine.View()), n.agent.now()
+	isRecent := v.Lease.Auth.Sent.Before(v.TTLChanged.Add(v.LongestTTL(now)))
+	wasRaised := v.LeastTTL != 0 && v.LeastTTL < v.Settings.TTL && isRecent
+	return wasRaised && v.Watchdog.State.Running && !v.Lease.Auth.ByFailsafe && v.Lease.Auth.Holds(now)
 }
 
 // mustOutageStayClean reports whether a clean outage is under way, with no exemption for a fault.

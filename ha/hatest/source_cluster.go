@@ -95,14 +95,15 @@ func (s *source) checkWhoConfirms() {
 }
 
 // noteSilentSource records whether a server is told to follow a source that could not be asked for
-// its members.
+// its members, or that only a previous agent was about to ask.
 func (a *agent) noteSilentSource(action ha.Action) {
 	x, _ := action.(ha.RunTask)
 	isFollowing := x.Task.Kind == postgres.TaskStart || x.Task.Kind == postgres.TaskFollow
 	if isFollowing && x.Task.Upstream != nil && x.Task.Upstream.Host == sourceHost {
 		v := (*state.View)(a.machine.View())
 		check := v.LastResult(postgres.TaskCheckName)
-		a.n.followsSilentSource = v.Rejoin.Lineage == nil && v.Rejoin.Problem != "" ||
+		inheritsClone := v.Local.Obs.NeverConsistent && v.LastResult(postgres.TaskClone) == nil
+		a.n.followsSilentSource = v.Rejoin.Lineage == nil && (v.Rejoin.Problem != "" || inheritsClone) ||
 			check != nil && check.Fault != nil ||
 			a.n.followsSilentSource && v.Local.Obs.NameTaken // the old name is in use until this ends
 	}
