@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -81,9 +82,13 @@ func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 }
 
 // isOnContestedBranch reports whether n acknowledges as, or beside, a server that was promoted by
-// hand. Only one of the two branches survives, so nothing is promised for such rows (A5).
+// hand. Only one of the two branches survives, so nothing is promised for such rows (A5). Until n
+// leads, a rival that has become a standby on its own branch can still win the election.
 func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
-	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
+	leads := n.agent != nil && (*state.View)(n.agent.machine.View()).Leads()
+	rival := func(o *node) bool {
+		return o != n && (o.hasRivalPrimary || !leads && o.wasPromotedByHandTo(o.server.Position().Timeline))
+	}
 	return n.hasRivalPrimary && (key == nil || key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
 }
 
