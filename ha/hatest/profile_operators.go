@@ -178,7 +178,8 @@ func (w *World) mayBothWrite(x, y *node) bool {
 			return false
 		}
 		v := n.agent.machine.View()
-		return v.Lease.State == ha.LeaseHeld && v.Lease.Auth.Holds(n.agent.now())
+		// Promises of failsafe mode are not the key: paused.acquire does not wait for their end.
+		return v.Lease.State == ha.LeaseHeld && v.Lease.Auth.Holds(n.agent.now()) && !v.Lease.Auth.ByFailsafe
 	}
 	isRecent := w.clock.Now.Sub(w.rivalsUnmanagedAt) < w.longestTTL
 	return (x.hasRivalPrimary || y.hasRivalPrimary) && !(leads(x) && leads(y)) && isRecent &&
