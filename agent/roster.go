@@ -10,8 +10,8 @@ import (
 // rosterTimeout bounds a write of the roster, and the wait before the next attempt.
 const rosterTimeout = 10 * time.Second
 
-// keepRoster has the leader record the members in the DCS, until ctx ends. No rule reads the
-// roster, so it is written beside the node.
+// keepRoster has the leader record the members in the DCS, until ctx ends. No rule waits for
+// the roster, so it is written beside the node.
 func (a *Agent) keepRoster(ctx context.Context) {
 	for ctx.Err() == nil {
 		st, err := a.node.Wait(ctx, func(st *ha.Status) bool {

@@ -20,7 +20,7 @@ var (
 	exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
 		"until both agents have had the store for W after maintenance mode")
 	exemptLostPause = newExemption("primary-missed-end-of-pause", "C18",
-		"the store lost maintenance mode, and a member did not know who led in it, or an operator named the winner")
+		"the store lost maintenance mode, and a member did not know of it or of its leader, or a failover was forced")
 	exemptStartAfterRestore = newExemption("primary-after-restore-of-store", "A8",
 		"the winner's agent started after the restore, while the last leader was cut off; for W after the restore")
 	exemptStartAfterWipe = newExemption("primary-after-wipe-in-failsafe", "A8",

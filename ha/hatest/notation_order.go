@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -92,7 +93,7 @@ func parsePause(s *situationBuilder, w *wordScanner) {
 		case "ended":
 			s.v.Settings.Paused, s.v.Pause = false, ha.PauseView{Ended: w.time()}
 		case "lost":
-			s.v.Pause.Internal.Lost.Leader = w.next()
+			s.v.Pause.Internal.Lost = state.LostPause{Leader: w.next(), Since: epoch}
 		default:
 			w.failUnknownWord(x)
 		}

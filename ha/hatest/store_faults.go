@@ -221,13 +221,17 @@ func (w *World) notePauseLost() {
 	if !w.settings().Paused {
 		return
 	}
-	w.pauseLostAt, w.pausedLeaderOf = w.clock.Now, map[*agent]string{}
+	w.pauseLostAt, w.knownInPause = w.clock.Now, map[*agent][]string{}
 	for _, n := range w.nodes {
 		if n.agent == nil || n.isPatroni {
 			continue
 		}
-		if v := n.agent.machine.View(); !v.Pause.Read.IsZero() && !v.Vacancy.Unseen {
-			w.pausedLeaderOf[n.agent] = v.Vacancy.LastName
+		if v := n.agent.machine.View(); !v.Pause.Read.IsZero() {
+			known := []string{v.Vacancy.LastName}
+			for _, m := range v.Store.Cluster.AllMembers() {
+				known = append(known, m.Name)
+			}
+			w.knownInPause[n.agent] = known
 		}
 	}
 }
@@ -244,7 +248,7 @@ func (w *World) endsByLostPause(x, y *node) bool {
 	if isGuarded || hasRead || !x.election.at.Before(w.pauseLostAt) || y.election.at.Before(w.pauseLostAt) {
 		return false
 	}
-	isUnaware := func(n *node) bool { return n != x && w.pausedLeaderOf[n.agent] != x.memberName }
+	isUnaware := func(n *node) bool { return n != x && !slices.Contains(w.knownInPause[n.agent], x.memberName) }
 	if !y.election.wasNamed && !slices.ContainsFunc(w.nodes, isUnaware) {
 		return false
 	}
@@ -438,7 +442,7 @@ type storeFaultState struct {
 
 	pauseLostAt time.Time // when that last happened in maintenance mode
 
-	pausedLeaderOf map[*agent]string // who led then, for each agent that knew of the mode
+	knownInPause map[*agent][]string // the members that each agent knew then, if it knew of the mode
 }
 
 // detectLostReservation ends the history if n was promoted to the same timeline and position as

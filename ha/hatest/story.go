@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -98,6 +99,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	store embedded        agents that start later treat it as an embedded etcd
 //	store consul          before any start: it records renewals, and sessions outlast leases
 //	store backup|restore  what it held then is what it holds
+//	store roster          it records the members, as an agent that leads does
 //	end-session NODE      the store ends the node's session early
 //	delete KEY            an operator deletes a key of the cluster
 //	switchover NODE [NODE] and failover NODE [assume-stopped NODE,...]: what an operator asks for
@@ -355,6 +357,14 @@ func storyStore(s *Story, w *wordScanner) string {
 	case "wipe":
 		s.w.storeLostAt, s.w.wipedAt = s.w.clock.Now, s.w.clock.Now
 		s.w.store.Wipe()
+	case "roster": // as the leader's agent writes it, beside the node
+		c, err := s.w.cluster()
+		if err == nil {
+			err = s.w.admin.UpdateRoster(context.Background(), &c)
+		}
+		if err != nil {
+			w.fail(err)
+		}
 	case "backup":
 		s.w.backup = s.w.store.Backup()
 	case "restore":

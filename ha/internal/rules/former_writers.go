@@ -34,12 +34,16 @@ var unknownLeader = formerWriters{"the last leader": nil}
 
 // ask returns a member that has not denied that it writes, if any, and the polls that are due.
 func (w writers) ask(now time.Time, v *state.View) (name string, polls []state.Action) {
-	for _, n := range slices.Sorted(maps.Keys(w.members)) {
-		if !w.isCleared(now, v, n) {
-			name, polls = n, append(polls, ask(now, v, w.members[n], w.since, maxAwaitedAge)...)
-		}
+	for _, name = range w.awaited(now, v) {
+		polls = append(polls, ask(now, v, w.members[name], w.since, maxAwaitedAge)...)
 	}
 	return name, append(polls, w.search...)
+}
+
+// awaited names the members for which the entry still waits.
+func (w writers) awaited(now time.Time, v *state.View) []string {
+	isCleared := func(name string) bool { return w.isCleared(now, v, name) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.members)), isCleared)
 }
 
 // isCleared reports whether the entry no longer waits for a member. A member that has accepted a
@@ -159,15 +163,31 @@ func possiblePausedLeaders(v *state.View) formerWriters {
 			maps.Copy(all, knownMember(v, name))
 		}
 	}
+	for _, e := range v.Pause.Internal.Lost.Members {
+		if all[e.Name] == nil && e.Name != v.Self.Name {
+			all[e.Name] = &dcs.Member{Name: e.Name, Data: dcs.MemberData{APIURL: e.APIURL, ConnURL: e.ConnURL}}
+		}
+	}
 	return all
 }
 
 // lastLeader is the member that led last, unless that is this node, or it has stopped cleanly. If a
 // store was lost in maintenance mode, it may be any member.
 func lastLeader(now time.Time, v *state.View) formerWriters {
+	if !v.HasLostPause() {
+		return lastLeaderInStore(now, v)
+	}
+	all := formerWriters{}
+	if v.Pause.Internal.Lost.Leader == "" { // it may be a member that this node does not know
+		maps.Copy(all, lastLeaderInStore(now, v))
+	}
+	maps.Copy(all, possiblePausedLeaders(v))
+	return all
+}
+
+// lastLeaderInStore is lastLeader as the present store has shown it.
+func lastLeaderInStore(now time.Time, v *state.View) formerWriters {
 	switch l := &v.Vacancy; {
-	case v.Pause.Internal.Lost.Leader != "":
-		return possiblePausedLeaders(v)
 	case isHandoverComplete(now, v):
 	case l.Unseen || l.LastName == "": // as after a reboot
 		return lastLeaderInStatus(v)

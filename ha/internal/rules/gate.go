@@ -216,7 +216,7 @@ func vacantNotInFailsafe(now time.Time, v *state.View) writers {
 	if !maps.Equal(all, v.Store.Cluster.Failsafe) {
 		w.operator = true
 		w.why = "this node was not in /failsafe when the DCS lost that key, and {member} may still be the primary " +
-			"in failsafe mode (if you are sure that it is not: tanistctl failover --candidate " + v.Self.Name + ")"
+			"in failsafe mode (if there is no primary: tanistctl failover --candidate " + v.Self.Name + ")"
 		return w
 	}
 	if isFailoverCandidate(now, v) {
@@ -295,12 +295,12 @@ func vacantStoreChanged(now time.Time, v *state.View) writers {
 // maintenance mode. Any of them may have led last, and has no guard then. So the wait ends only
 // when each reports that it does not accept writes, or with a manual failover (safety 9.4).
 func vacantPauseLost(_ time.Time, v *state.View) writers {
-	if v.Pause.Internal.Lost.Leader == "" {
+	if !v.HasLostPause() {
 		return writers{}
 	}
 	return writers{members: possiblePausedLeaders(v), since: electionSince(v), operator: true,
 		why: "the DCS was restored in maintenance mode, and {member} may still accept writes without a guard " +
-			"(if its server is down: tanistctl failover --candidate " + v.Self.Name + ")"}
+			"(if PostgreSQL is down there: tanistctl failover --candidate " + v.Self.Name + ")"}
 }
 
 // vacantNotFounded waits for W if this node has data but the DCS has no /initialize: the DCS may
@@ -363,6 +363,9 @@ func (r writerRule) check(now time.Time, v *state.View) Verdict {
 		return pass("an operator named this node as the candidate")
 	}
 	name, polls := w.ask(now, v)
+	if w.operator { // the failover ends the wait for all of them, so the operator has to check each
+		name = strings.Join(w.awaited(now, v), " and ")
+	}
 	why, refusal := strings.ReplaceAll(w.why, "{member}", name), strings.ReplaceAll(w.refusal, "{member}", name)
 	switch {
 	case name == "":

@@ -228,7 +228,7 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 		return act("replication slots follow the positions in member keys", state.LoadCluster{})
 	case s.Known && cascadesWithPatroni(v) && !v.Before(now, s.Sent.Add(lazyReadLoops*v.Settings.LoopWait)):
 		return act("a Patroni member in our cascade does not announce its changes", state.LoadCluster{})
-	case (v.Pause.Internal.Lost.Leader != "" || v.StoreChanged()) && !v.IsVacant() &&
+	case (v.HasLostPause() || v.StoreChanged()) && !v.IsVacant() &&
 		!v.Before(now, s.Sent.Add(v.Settings.LoopWait)):
 		return act("checking whether the leader key of the restored DCS is being renewed", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:

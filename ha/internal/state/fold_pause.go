@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -22,29 +23,35 @@ func foldPauseRead(now time.Time, v *View) {
 	}
 }
 
-// lastPausedLeader names the member that led last in maintenance mode, as far as the last read
-// shows. It is empty outside that mode, or if that member is unknown. A leader that has stopped
-// counts, and so does this node: a successor without a guard may follow while we are cut off.
-func lastPausedLeader(v *View) string {
-	l := &v.Vacancy
+// lastPausedLeader reports whether the last read shows maintenance mode, in which a leader has no
+// guard, and names the member that led last if that is known. Whatever has become of that member,
+// a successor may follow while we are cut off.
+func lastPausedLeader(v *View) (name string, isPaused bool) {
 	switch {
-	case v.Pause.Read.IsZero() || v.Pause.Internal.Lost.Leader != "":
-		return v.Pause.Internal.Lost.Leader
-	case l.Unseen || v.Settings.StandbyCluster:
-		return ""
+	case v.HasLostPause():
+		return v.Pause.Internal.Lost.Leader, true
+	case v.Pause.Read.IsZero() || v.Settings.StandbyCluster:
+		return "", false
+	case v.Vacancy.Unseen:
+		return "", true
 	}
-	return l.LastName
+	return v.Vacancy.LastName, true
 }
 
-// foldLostPause remembers who led in maintenance mode when the store was restored, until that store
-// has a leader. leader is the lastPausedLeader from before this read.
-func foldLostPause(now time.Time, v *View, leader string, isRestored bool) {
-	p, c := &v.Pause, &v.Store.Cluster
-	if isRestored && leader != "" {
-		p.Internal.Lost = LostPause{Leader: leader, Read: c.Version, Since: now}
+// noteLostPause records that the store was wiped or restored in maintenance mode. leader and before
+// are from the previous read. Its roster also has the members that were absent then.
+func noteLostPause(now time.Time, v *View, leader string, before *dcs.Cluster) {
+	lost := &v.Pause.Internal.Lost
+	if !v.HasLostPause() {
+		lost.Members = before.AllMembers()
 	}
-	if p.Internal.Lost.Leader != "" && v.hasLeaderSince(now, p.Internal.Lost.Read, p.Internal.Lost.Since) {
-		p.Internal.Lost = LostPause{}
+	lost.Leader, lost.Read, lost.Since = leader, v.Store.Cluster.Version, now
+}
+
+// foldLostPause forgets a lost pause when the store has had a leader again.
+func foldLostPause(now time.Time, v *View) {
+	if lost := &v.Pause.Internal.Lost; v.HasLostPause() && v.hasLeaderSince(now, lost.Read, lost.Since) {
+		*lost = LostPause{}
 	}
 }
 

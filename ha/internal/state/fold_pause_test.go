@@ -22,14 +22,19 @@ func TestPauseStartsNoPausedMember(t *testing.T) {
 }
 
 // The member that led in a pause may get a successor at any time, so a loss of the store counts
-// whatever has become of that member.
-func TestLostPauseCountsAStoppedLeader(t *testing.T) {
-	for _, last := range []Vacancy{{LastName: "b"}, {LastName: "b", Ended: true}, {LastName: "a"}} {
-		v := &View{Vacancy: last}
+// whatever has become of that member, and also if it is unknown.
+func TestLostPauseCountsWhoeverLed(t *testing.T) {
+	for _, tc := range []struct {
+		last Vacancy
+		want string
+	}{
+		{Vacancy{LastName: "b"}, "b"}, {Vacancy{LastName: "b", Ended: true}, "b"}, {Vacancy{LastName: "a"}, "a"},
+		{Vacancy{LastName: "b", Unseen: true}, ""}, {Vacancy{}, ""},
+	} {
+		v := &View{Vacancy: tc.last}
 		v.Self.Name, v.Pause.Read = "a", time.Unix(1, 0)
-		foldLostPause(time.Unix(2, 0), v, lastPausedLeader(v), true)
-		if got := v.Pause.Internal.Lost.Leader; got != last.LastName {
-			t.Errorf("after %+v, the pause was lost under %q", last, got)
+		if got, isPaused := lastPausedLeader(v); got != tc.want || !isPaused {
+			t.Errorf("after %+v, the leader is %q, and the pause counts: %v", tc.last, got, isPaused)
 		}
 	}
 }

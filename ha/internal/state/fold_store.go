@@ -128,8 +128,8 @@ func (e Loaded) fold(now time.Time, v *View) {
 		v.RequestSeen = now
 	}
 	missed := s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
-	// A store may be empty first, and get the backup later.
-	pausedLeader, isRestored := lastPausedLeader(v), v.StoreChanged() && s.Cluster.Config == nil
+	pausedLeader, wasPaused := lastPausedLeader(v)
+	isRestored := v.StoreChanged() && s.Cluster.Config == nil // it may be empty first, and get the backup later
 	if foldStoreChanged(now, v, &e.Cluster) {
 		missed, isRestored = false, true
 	}
@@ -167,7 +167,10 @@ func (e Loaded) fold(now time.Time, v *View) {
 	}
 	foldClaimSeen(v)
 	foldPauseRead(now, v)
-	foldLostPause(now, v, pausedLeader, isRestored)
+	if wasPaused && isRestored {
+		noteLostPause(now, v, pausedLeader, &before)
+	}
+	foldLostPause(now, v)
 }
 
 // foldClaimSeen compares /initialize in a linearizable read with our claim. An empty key that is
