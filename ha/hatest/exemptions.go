@@ -220,6 +220,8 @@ var (
 		"an agent has died with its watchdog running, and the next one refuses to start because its name is taken")
 	exemptLateDismissal = newExemption("stop-watchdog-late-agent", "A14",
 		"the agent was short of CPU time during a shutdown, and the watchdog's timeout was at most 2 s")
+	exemptStopOfFormerPrimary = newExemption("stop-watchdog-former-primary", "C3",
+		"the device cannot be stopped, and the stop of a former primary that has not rejoined outlasts its timeout")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",
 		"another fault or maintenance mode fell into the outage of the store")
 	exemptRaisedTTL = newExemption("stop-outage-after-raise-of-ttl", "C13",

@@ -41,8 +41,8 @@ func TestLastingMutantsInStories(t *testing.T) {
 			leader: "nobody", wrongLeader: "b",
 		},
 		"a restore in maintenance mode says who led last": {
-			mutant: withChangedView(scripted, func(_ time.Time, v *ha.View) { v.Pause.Internal.Lost.Since = time.Time{} },
-				"vacant.pause-lost"),
+			mutant: withChangedView(scripted,
+				func(_ time.Time, v *ha.View) { v.Pause.Internal.Lost.Since = time.Time{} }, "vacant.pause-lost"),
 			script: `config {"pause":true}; advance 15s; store backup; switchover a b; advance 15s; ` +
 				`cut b store; cut b a; store restore; advance 1m; config {}; advance 2m`,
 			leader: "nobody", wrongLeader: "a",

@@ -237,7 +237,8 @@ func (d *watchdog) reset() {
 	w.logf("%s watchdog resets the machine", n.name)
 	w.resets++
 	isExcused := d.isResetJustified() && w.exempt(exemptWatchdogReset) ||
-		d.isAgentTooLate() && w.exempt(exemptLateDismissal)
+		d.isAgentTooLate() && w.exempt(exemptLateDismissal) ||
+		d.stopsFormerPrimary() && w.exempt(exemptStopOfFormerPrimary)
 	if !isExcused {
 		w.violate("the watchdog resets the machine of %s although nothing is wrong with it: %s",
 			n.name, w.describeNodes())
@@ -286,6 +287,14 @@ func (d *watchdog) isAgentTooLate() bool {
 	n := d.n
 	return n.throttledUntil.After(d.keptAliveAt) && n.server.Stopping() &&
 		n.w.clock.Now.Sub(d.keptAliveAt) <= 2*time.Second
+}
+
+// stopsFormerPrimary reports whether the device cannot be stopped, and the agent stops a server
+// that it has not seen as a standby since it was the primary.
+func (d *watchdog) stopsFormerPrimary() bool {
+	v := d.n.agent.machine.View()
+	return d.isUnstoppable && v.Local.WasPrimary && v.Task != nil && v.Task.Task.Kind == postgres.TaskStop &&
+		d.n.server.Observe().Standby
 }
 
 // watchdogFault injects a fault of this profile, or an ordinary one.
