@@ -171,6 +171,8 @@ type election struct {
 
 	lacksReleasedWAL bool // and so do all others that take part
 	sawStoreChange   bool // its agent knew that the store was wiped or restored
+	wasPaused        bool // its agent was in maintenance mode
+	lacksConfig      bool // the store had no /config
 	// mayHaveMissedRemoval says that its agent had lost the store before that, last saw itself in
 	// /failsafe, and has waited for W.
 	mayHaveMissedRemoval bool
@@ -205,6 +207,7 @@ func (w *World) recordElection(a *agent) {
 		a.now().Sub(v.Changed.Since) >= e.longestTTL
 	if c, err := w.cluster(); err == nil {
 		e.published, e.timeline = postgres.LSN(c.Status.Optime), postgres.Timeline(c.Status.Timeline)
+		e.wasPaused, e.lacksConfig = v.Settings.Paused, c.Config == nil
 	}
 	e.ownTimeline = a.n.server.Position().Timeline
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)

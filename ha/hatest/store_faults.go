@@ -237,15 +237,17 @@ func (w *World) notePauseLost() {
 }
 
 // endsByLostPause ends the history if x and y both write because the store has lost maintenance
-// mode, and the primary of that time has not read it since. That takes an agent that did not know
-// of it, or an operator (C18).
+// mode, and the primary of that time has not read it since, or not written /config back. That takes
+// an agent that did not know of it, or an operator (C18).
 func (w *World) endsByLostPause(x, y *node) bool {
 	if x.election.at.After(y.election.at) {
 		x, y = y, x
 	}
 	isGuarded := slices.ContainsFunc(x.guards, func(g *guard) bool { return !g.dead && g.armed && g.isTargetAlive() })
 	hasRead := x.agent != nil && x.agent.machine.View().Store.Sent.After(w.pauseLostAt)
-	if isGuarded || hasRead || !x.election.at.Before(w.pauseLostAt) || y.election.at.Before(w.pauseLostAt) {
+	missedLoss := !hasRead && x.election.at.Before(w.pauseLostAt)
+	leftConfigOut := x.election.wasPaused && x.election.lacksConfig && y.election.lacksConfig
+	if isGuarded || !missedLoss && !leftConfigOut || y.election.at.Before(w.pauseLostAt) {
 		return false
 	}
 	isUnaware := func(n *node) bool { return n != x && !slices.Contains(w.knownInPause[n.agent], x.memberName) }
