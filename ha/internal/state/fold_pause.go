@@ -41,11 +41,13 @@ func lastPausedLeader(v *View) (name string, isPaused bool) {
 // noteLostPause records that the store was wiped or restored in maintenance mode. leader and before
 // are from the previous read. Its roster also has the members that were absent then.
 func noteLostPause(now time.Time, v *View, leader string, before *dcs.Cluster) {
-	lost := &v.Pause.Internal.Lost
-	if !v.HasLostPause() {
-		lost.Members = before.AllMembers()
+	members := before.AllMembers()
+	for _, m := range v.Pause.Internal.Lost.Members { // of an earlier loss, with no leader since
+		if !slices.ContainsFunc(members, func(e dcs.RosterEntry) bool { return e.Name == m.Name }) {
+			members = append(members, m)
+		}
 	}
-	lost.Leader, lost.Read, lost.Since = leader, v.Store.Cluster.Version, now
+	v.Pause.Internal.Lost = LostPause{Leader: leader, Members: members, Read: v.Store.Cluster.Version, Since: now}
 }
 
 // foldLostPause forgets a lost pause when the store has had a leader again.
