@@ -163,7 +163,7 @@ func possiblePausedLeaders(v *state.View) formerWriters {
 			maps.Copy(all, knownMember(v, name))
 		}
 	}
-	for _, e := range v.Pause.Internal.Lost.Members {
+	for _, e := range v.Internal.LostRoster {
 		if all[e.Name] == nil && e.Name != v.Self.Name {
 			all[e.Name] = &dcs.Member{Name: e.Name, Data: dcs.MemberData{APIURL: e.APIURL, ConnURL: e.ConnURL}}
 		}

@@ -42,18 +42,19 @@ func lastPausedLeader(v *View) (name string, isPaused bool) {
 // are from the previous read. Its roster also has the members that were absent then.
 func noteLostPause(now time.Time, v *View, leader string, before *dcs.Cluster) {
 	members := before.AllMembers()
-	for _, m := range v.Pause.Internal.Lost.Members { // of an earlier loss, with no leader since
+	for _, m := range v.Internal.LostRoster { // of an earlier loss, with no leader since
 		if !slices.ContainsFunc(members, func(e dcs.RosterEntry) bool { return e.Name == m.Name }) {
 			members = append(members, m)
 		}
 	}
-	v.Pause.Internal.Lost = LostPause{Leader: leader, Members: members, Read: v.Store.Cluster.Version, Since: now}
+	v.Internal.LostRoster = members
+	v.Pause.Internal.Lost = LostPause{Leader: leader, Read: v.Store.Cluster.Version, Since: now}
 }
 
 // foldLostPause forgets a lost pause when the store has had a leader again.
 func foldLostPause(now time.Time, v *View) {
 	if lost := &v.Pause.Internal.Lost; v.HasLostPause() && v.hasLeaderSince(now, lost.Read, lost.Since) {
-		*lost = LostPause{}
+		*lost, v.Internal.LostRoster = LostPause{}, nil
 	}
 }
 

@@ -32,10 +32,9 @@ type PauseInternal struct {
 // lets the check ask an earlier leader, so the last one may have no guard (safety 9.4). It is zero
 // if that is not so, or once the restored store has had a leader.
 type LostPause struct {
-	Leader  string            // who led last in maintenance mode; empty if we did not know
-	Members []dcs.RosterEntry `json:",omitempty"` // all that could have followed it
-	Read    dcs.Version       // of the restored store when it was first read
-	Since   time.Time         `json:",omitzero"` // the time of that read
+	Leader string      // who led last in maintenance mode; empty if we did not know
+	Read   dcs.Version // of the restored store when it was first read
+	Since  time.Time   `json:",omitzero"` // the time of that read
 }
 
 // HasLostPause reports whether the store was restored in maintenance mode, and has had no leader

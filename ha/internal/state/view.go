@@ -136,6 +136,9 @@ type ViewInternal struct {
 	Renewal SeenRenewal   `json:",omitzero"`
 	// Rewritten are the members whose keys were written again since the store changed.
 	Rewritten []string `json:",omitempty"`
+	// LostRoster are all members from before a [LostPause]. It is not a field of that, because
+	// [PauseView] was released as a comparable type.
+	LostRoster []dcs.RosterEntry `json:",omitempty"`
 	// Outside is the last former member that was found running without a key in this store.
 	Outside OutsideMember `json:",omitzero"`
 	// MissedWAL is whether the last leader may have written on after this member was shut down.
