@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -138,5 +140,55 @@ func TestCopyOfAnIdleFailoverSlot(t *testing.T) {
 		c.query(leader, "insert into orders values (2)")
 		c.awaitQuery(leader, "2",
 			"select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%orders: INSERT%'")
+	})
+}
+
+// TestLostSlotStaysLostAfterAWipe promotes a standby without a copy of the slot, after the store has
+// lost /status. A new slot would let the consumer skip changes without noticing.
+func TestLostSlotStaysLostAfterAWipe(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	dynamic := shortTimeouts()
+	dynamic["postgresql"] = map[string]any{"use_slots": true, "parameters": map[string]any{"wal_level": "logical"}}
+	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: dynamic})
+	leader := c.awaitHealthy()
+	standby := c.standby(leader)
+	c.setTags(standby, map[string]any{"nofailover": true}) // it gets no copy
+	c.patchConfig(leader, logicalSlot("feed", "postgres"))
+	c.awaitSlotInStatus("feed")
+	c.patchConfig(leader, parameters(map[string]any{"work_mem": "7MB"}))
+	c.awaitQuery(standby, "7MB", "show work_mem") // so it has read that /status
+
+	c.mustDo(leader.KillHost)
+	c.mustDo(func(ctx context.Context) error { return c.Store.Kill(ctx) })
+	c.must(c.Store.Wipe())
+	c.mustDo(c.Store.Start)
+	c.setTags(standby, nil)
+	c.awaitNewLeader(leader)
+
+	c.awaitSlotInStatus("lost:feed")
+	if slots := c.query(standby, countSlot("feed")); slots != "0" {
+		t.Errorf("%s has created the slot again", standby.Name)
+	}
+
+	c.patchConfig(standby, map[string]any{"slots": nil}) // the remedy of slot-missing
+	c.awaitStatusKey("/status forgets the slot", func(status string) bool { return !strings.Contains(status, "feed") })
+	c.patchConfig(standby, logicalSlot("feed", "postgres"))
+	c.awaitQuery(standby, "1", countSlot("feed"))
+}
+
+func (c *cluster) awaitSlotInStatus(entry string) {
+	c.t.Helper()
+	c.awaitStatusKey("/status names "+entry, func(status string) bool { return strings.Contains(status, `"`+entry+`"`) })
+}
+
+func (c *cluster) awaitStatusKey(what string, holds func(status string) bool) {
+	c.t.Helper()
+	eventually(c.t, what, func() (bool, string) {
+		kv, err := c.Store.Get(c.t.Context(), c.Key("status"))
+		if kv == nil {
+			return false, fmt.Sprint("no key: ", err)
+		}
+		return holds(string(kv.Value)), string(kv.Value)
 	})
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -82,11 +83,36 @@ func hasSyncedCopies(v *View) bool {
 // present one lacks. No valid slot name has this prefix.
 const LostSlotPrefix = "lost:"
 
-// FormerSlotPosition is the position of a slot's consumer under an earlier leader, by /status; 0 if
-// there was no such slot.
+// FormerSlotPosition is the position of a slot's consumer under an earlier leader; 0 if there was
+// no such slot.
 func (v *View) FormerSlotPosition(slot string) uint64 {
-	at := v.Store.Cluster.Status.Slots
-	return max(at[slot], at[LostSlotPrefix+slot])
+	return max(publishedSlotPosition(&v.Store.Cluster.Status, slot), v.Internal.FormerSlots[slot])
+}
+
+func publishedSlotPosition(s *dcs.Status, slot string) uint64 {
+	return max(s.Slots[slot], s.Slots[LostSlotPrefix+slot])
+}
+
+// foldFormerSlots remembers the logical slots that the store has forgotten by a wipe or a restore,
+// because a leader that lacks one would otherwise create it again. It forgets a slot when /status
+// names it again or the configuration does not. A member without data forgets all, as it may found
+// a new cluster.
+func foldFormerSlots(v *View, before *dcs.Status, isRestored bool) {
+	var kept map[string]uint64
+	for _, s := range v.Settings.Slots.Permanent {
+		at := v.Internal.FormerSlots[s.Name]
+		if isRestored {
+			at = max(at, publishedSlotPosition(before, s.Name))
+		}
+		if at == 0 || s.Physical() || v.NeedsData() || publishedSlotPosition(&v.Store.Cluster.Status, s.Name) != 0 {
+			continue
+		}
+		if kept == nil {
+			kept = map[string]uint64{}
+		}
+		kept[s.Name] = at
+	}
+	v.Internal.FormerSlots = kept
 }
 
 // IsSlotMissingHere reports whether a slot was on a leader before us, and is not here.
