@@ -202,6 +202,8 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.Seen = w.time()
 		case "prompted": // when it was asked
 			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
+		case "asking-again":
+			p.Asking, p.Sent = 8, s.now.Add(-100*time.Millisecond)
 		case "offered": // TIME: when it was offered our WAL
 			p.Internal.Offered = w.time()
 			p.Sent = p.Internal.Offered

@@ -145,12 +145,16 @@ func isHandoverCandidate(v *state.View, name string) bool {
 }
 
 // candidatePolls lists the polls needed to know which member could lead instead of us, and reports
-// whether replies are pending.
+// whether replies are pending. A member that has just failed to answer is polled again, but not
+// awaited: with two such members, one of the polls could always be in progress.
 func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
+	since, maxAge := v.Lease.Since, v.Settings.LoopWait
 	for _, m := range candidatesAndVoters(v) {
-		if !hasFreshAnswer(now, v, m.Name, v.Lease.Since, v.Settings.LoopWait) {
-			polls = append(polls, ask(now, v, &m, v.Lease.Since, v.Settings.LoopWait)...)
-			waiting = waiting || isBeingAsked(v, m.Name)
+		if !hasFreshAnswer(now, v, m.Name, since, maxAge) {
+			polls = append(polls, ask(now, v, &m, since, maxAge)...)
+			isSilent := !v.Peers[m.Name].Answer.Reachable &&
+				hasFreshAnswer(now, v, m.Name, since, maxAge+state.UnreachableAnswerMaxAge)
+			waiting = waiting || isBeingAsked(v, m.Name) && !isSilent
 		}
 	}
 	return polls, waiting
