@@ -36,6 +36,7 @@ func (j *Job) stop() {
 		return
 	}
 	if deadline.IsZero() && j.injectFailure(&s.Faults.Stops, 2*time.Second, "the server does not stop") {
+		j.onPostmasterExit(func() { j.done(s.readEnd()) }) // something else has stopped it
 		return
 	}
 	if j.task.Stop == postgres.StopImmediate {
