@@ -133,11 +133,7 @@ func (n *node) wasProvenBySync() bool {
 // isSound reports whether n has an agent, and a server that starts and answers without delay.
 func (d duty) isSound(n *node) bool {
 	f := n.server.Faults
-	paused := d.set.PausedMembers
-	if n.agent != nil && !d.reachesStore(n) { // it cannot learn that it was resumed
-		paused = slices.Concat(paused, n.agent.machine.View().Settings.PausedMembers)
-	}
-	isPaused := slices.Contains(paused, n.memberName)
+	isPaused := slices.Contains(d.set.PausedMembers, n.memberName)
 	waitsForArchive := f.HungArchive && n.server.Starting()
 	return n.agent != nil && !n.agent.isExiting && !isPaused && !n.refusesAgent &&
 		!f.DiskFull && !f.RefusesSessions && !waitsForArchive && !d.clock.Now.Before(n.slowWorkUntil())

@@ -82,6 +82,8 @@ func (d duty) whyNoStream(n, l *node) exemption {
 		return exemptCopyArchiveHangs
 	case !d.isSound(n):
 		return exemptCopyUnsound
+	case !d.reachesStore(n) && slices.Contains(n.agent.machine.View().Settings.PausedMembers, n.memberName):
+		return exemptCopyMissedResume
 	case s.Unserved(l.server):
 		return exemptCopyUnserved
 	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)),

@@ -109,6 +109,10 @@ var (
 		"the candidate has the history of a branch that left an earlier timeline, and does not start")
 	exemptUnproven = newExemption("no-writes-candidates-unproven", "C17",
 		"/sync and the votes within reach prove no candidate")
+	exemptSyncKeyKept = newExemption("no-writes-sync-key-kept", "safety 3.8",
+		"a new leader lacked the store until its lease ended, so no release has restored /sync; until it acquires again")
+	exemptUndonePromotion = newExemption("no-writes-promotion-undone", "A5",
+		"/status of a standby cluster has the position of a promotion by hand; until the failover that the members name")
 	exemptNoStandby = newExemption("no-writes-no-standby", "safety 8",
 		"strict mode or a crash asks for a standby, and none can stream")
 	exemptFixedStandbys = newExemption("no-writes-standbys-fixed", "C17",
@@ -146,6 +150,8 @@ var (
 		"the standby has no agent, or can open no connection to the primary")
 	exemptCopyUnsound = newExemption("no-copy-standby-unsound", "C12",
 		"it is paused, its agent exits, its disk is full, or its server is slow or refuses logins")
+	exemptCopyMissedResume = newExemption("no-copy-missed-resume", "C18",
+		"it was paused when it last read the store; until it reaches the store again")
 	exemptCopyArchivesFirst = newExemption("no-copy-archives-first", "C16",
 		"a former primary, for five minutes in its stop and five after it")
 	exemptCopyArchiveHangs = newExemption("no-copy-archive-hangs", "safety 15",
@@ -216,10 +222,13 @@ var (
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"processes outlived the postmaster or SIGKILL; or a disk hung until less than a second ago")
+	exemptResetBeforeSweep = newExemption("stop-watchdog-before-sweep", "C3",
+		"a new agent in maintenance mode ends the processes of a crashed server only after it has read the store")
 	exemptResetOfNamesake = newExemption("stop-watchdog-name-taken", "A11",
 		"an agent has died with its watchdog running, and the next one refuses to start because its name is taken")
 	exemptLateDismissal = newExemption("stop-watchdog-late-agent", "A14",
-		"the agent was short of CPU time during a shutdown, and the watchdog's timeout was at most 2 s")
+		"the agent was short of CPU time during a shutdown or a kill by the guard, "+
+			"and the watchdog's timeout was at most 2 s")
 	exemptStopOfFormerPrimary = newExemption("stop-watchdog-former-primary", "C3",
 		"the device cannot be stopped, and the stop of a former primary that has not rejoined outlasts its timeout")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",

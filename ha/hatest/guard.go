@@ -191,6 +191,7 @@ func (g *guard) enforceDeadlines() {
 		}
 	case !now.Before(g.order.Quit) && !s.Stopping():
 		g.n.w.logf("%s guard kills", g.n.name)
+		g.n.guardKilledAt = now
 		s.Kill()
 	case now.Before(g.order.Quit):
 		g.setTimer(g.order.Quit)

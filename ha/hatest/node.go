@@ -79,7 +79,9 @@ type node struct {
 	addressHeir    *node         // who answers at its address while it is down; nil if nobody
 	startedAlone   bool          // its agent knew no other member when it last started the server
 	exitProblem    string        // why its last agent ended by itself; empty if it did not
+	guardKilledAt  time.Time     // when its guard last killed the server
 	inCycleSince   time.Time     // see checkNoCycle
+	excusedSince   time.Time     // see excusesCycle
 	shutdown       shutdownRecord
 }
 

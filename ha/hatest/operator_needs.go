@@ -49,7 +49,7 @@ func (d duty) needOfElection() *need {
 		return d.electionNeed("the newest copy is incomplete, and all others lag too far")
 	}
 	if best, _ := d.bestCompleteCopy(); d.followsSource() && len(d.manualPromotions) > 0 && best != nil &&
-		d.lagsBehindStatus(best) {
+		d.lagsBehindStatus(best) && d.exempt(exemptUndonePromotion) {
 		return d.electionNeed("/status has the position of a promotion by hand, which a rewind has undone")
 	}
 	if r := d.keys.CurrentRestore(); r != nil && !d.keys.LedSinceRestore() { // no other member is elected

@@ -343,7 +343,8 @@ func (n *node) outlastsPromises() bool {
 	v, now := (*state.View)(n.agent.machine.View()), n.agent.now()
 	isRecent := v.Lease.Auth.Sent.Before(v.TTLChanged.Add(v.LongestTTL(now)))
 	wasRaised := v.LeastTTL != 0 && v.LeastTTL < v.Settings.TTL && isRecent
-	return wasRaised && v.Watchdog.State.Running && !v.Lease.Auth.ByFailsafe && v.Lease.Auth.Holds(now)
+	runsOut := n.watchdog.running && n.w.clock.Now.Sub(n.watchdog.keptAliveAt) > n.watchdog.timeout/2
+	return wasRaised && runsOut && !v.Lease.Auth.ByFailsafe && v.Lease.Auth.Holds(now)
 }
 
 // mustOutageStayClean reports whether a clean outage is under way, with no exemption for a fault.

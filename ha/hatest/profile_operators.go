@@ -177,9 +177,10 @@ func (w *World) mayBothWrite(x, y *node) bool {
 		if n.agent == nil {
 			return false
 		}
-		v := n.agent.machine.View()
-		// Promises of failsafe mode are not the key: paused.acquire does not wait for their end.
-		return v.Lease.State == ha.LeaseHeld && v.Lease.Auth.Holds(n.agent.now()) && !v.Lease.Auth.ByFailsafe
+		l := &n.agent.machine.View().Lease
+		// paused.acquire does not wait for the end of the promises of failsafe mode that n has by then.
+		isOvertaken := l.Auth.ByFailsafe && !n.agent.toWorldTime(l.Auth.Sent).After(w.lastAcquireAt)
+		return l.State == ha.LeaseHeld && l.Auth.Holds(n.agent.now()) && !isOvertaken
 	}
 	isRecent := w.clock.Now.Sub(w.rivalsUnmanagedAt) < w.longestTTL
 	return (x.hasRivalPrimary || y.hasRivalPrimary) && !(leads(x) && leads(y)) && isRecent &&

@@ -236,8 +236,10 @@ func (w *World) checkSyncKeyRestored(a *agent, e ha.Event) {
 	if sql := a.machine.View().Local.Obs.SQL; sql != nil && !sql.InRecovery {
 		a.clusterAtAcquire = nil // it was promoted; it may run as a standby again under the same key
 	}
-	if l := &a.machine.View().Lease; l.State == ha.LeaseHeld && !l.Auth.Holds(a.now()) && !w.reachesStore(a.n) {
-		a.clusterAtAcquire = nil // its key expires, and only a release restores /sync
+	l := &a.machine.View().Lease
+	keyExpires := l.State == ha.LeaseHeld && !l.Auth.Holds(a.now()) && !w.reachesStore(a.n)
+	if a.clusterAtAcquire != nil && keyExpires && w.exempt(exemptSyncKeyKept) {
+		a.clusterAtAcquire = nil // only a release restores /sync
 	}
 	_, acquired := e.(ha.Acquired)
 	_, released := e.(ha.Released)

@@ -70,7 +70,7 @@ func (w *World) checkNoCycle(n *node) {
 	for waiting := n; ; {
 		next, at := waiting.yieldedTo()
 		if next == nil || next != n && slices.Contains(cycle, next.name) {
-			n.inCycleSince = time.Time{}
+			n.inCycleSince, n.excusedSince = time.Time{}, time.Time{}
 			return
 		}
 		if cycle = append(cycle, next.name); at.Before(confirmed) {
@@ -81,7 +81,7 @@ func (w *World) checkNoCycle(n *node) {
 			break
 		}
 	}
-	if w.exempt(harmless) {
+	if n.excusesCycle(harmless) {
 		n.inCycleSince = time.Time{}
 		return
 	}
@@ -91,4 +91,18 @@ func (w *World) checkNoCycle(n *node) {
 	if confirmed.Sub(n.inCycleSince) > cycleSlack && !(w.hasFaultyNamesake() && w.exempt(exemptSharedName)) {
 		w.violate("members wait for each other (%s): %s", strings.Join(cycle, " for "), w.describeNodes())
 	}
+}
+
+// excusesCycle reports whether the exemption e still covers the cycle through n. A wait in
+// vacant.left-behind is harmless only because it ends after W.
+func (n *node) excusesCycle(e exemption) bool {
+	w := n.w
+	if e != exemptBranchByHand && e != exemptAwaitsNamesake {
+		n.excusedSince = time.Time{}
+		return w.exempt(e)
+	}
+	if n.excusedSince.IsZero() {
+		n.excusedSince = w.clock.Now
+	}
+	return w.clock.Now.Sub(n.excusedSince) <= w.longestTTL && w.exempt(e)
 }

@@ -29,6 +29,7 @@ type watchdog struct {
 	owner            *agent // the agent that has it open
 	exitingAgent     *agent // the last agent that exited by its own decision
 	successor        *agent // the agent that could have taken it over shortly before the reset
+	awaitedSweep     bool   // the successor first had to end the processes of a crashed server
 	running          bool
 	requestedTimeout time.Duration
 	timeout          time.Duration
@@ -180,6 +181,7 @@ func (d *watchdog) restartCountdown() {
 	w.clock.After(d.timeout-takeOverTime, func() {
 		if d.generation == run {
 			d.successor = d.agentThatCanTakeOver()
+			d.awaitedSweep = d.successor != nil && d.successor.awaitsSweep()
 		}
 	})
 	w.clock.After(d.timeout, func() {
@@ -203,11 +205,17 @@ func (d *watchdog) agentThatCanTakeOver() *agent {
 		return a
 	}
 	isUnknown := !v.Local.Known || v.Local.Obs.DataDir == postgres.DataDirUnreadable || s.Faults.HungDisk
-	awaitsSweep := v.IsPaused() && v.Local.Unswept // in maintenance mode, it reads the store first
-	if isUnknown || awaitsSweep || v.MayWrite() || s.Writable() {
+	if isUnknown || v.MayWrite() || s.Writable() {
 		return nil
 	}
 	return a
+}
+
+// awaitsSweep reports whether a is in maintenance mode, where it has to read the store before it
+// ends the processes of a crashed server.
+func (a *agent) awaitsSweep() bool {
+	v := (*state.View)(a.machine.View())
+	return v.IsPaused() && !v.Store.Known && v.Local.Unswept
 }
 
 func (d *watchdog) disarm() string {
@@ -237,6 +245,7 @@ func (d *watchdog) reset() {
 	w.logf("%s watchdog resets the machine", n.name)
 	w.resets++
 	isExcused := d.isResetJustified() && w.exempt(exemptWatchdogReset) ||
+		d.awaitedSweep && n.agent != d.owner && w.exempt(exemptResetBeforeSweep) ||
 		d.isAgentTooLate() && w.exempt(exemptLateDismissal) ||
 		d.stopsFormerPrimary() && w.exempt(exemptStopOfFormerPrimary)
 	if !isExcused {
@@ -282,11 +291,12 @@ func (d *watchdog) hasDiskJustAnswered() bool {
 }
 
 // isAgentTooLate reports whether an agent that is short of CPU time had only a moment in which to
-// stop the device: the guard lets a shutdown checkpoint go on after the lease has ended.
+// stop the device: the guard has just killed the server, or lets a shutdown checkpoint go on after
+// the lease has ended.
 func (d *watchdog) isAgentTooLate() bool {
 	n := d.n
-	return n.throttledUntil.After(d.keptAliveAt) && n.server.Stopping() &&
-		n.w.clock.Now.Sub(d.keptAliveAt) <= 2*time.Second
+	isEnding := n.server.Stopping() || n.guardKilledAt.After(d.keptAliveAt)
+	return n.throttledUntil.After(d.keptAliveAt) && isEnding && n.w.clock.Now.Sub(d.keptAliveAt) <= 2*time.Second
 }
 
 // stopsFormerPrimary reports whether the device cannot be stopped, and the agent stops a server
