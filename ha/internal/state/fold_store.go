@@ -144,7 +144,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	FoldSlots(now, v, &before)
 	s.Seen = max(s.Seen, e.Cluster.Version)
 	foldConfig(now, v, &before, &e)
-	foldFormerSlots(v, &before.Status, isRestored)
+	foldFormerSlots(v, &before, isRestored)
 	foldSucceeded(v)
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)

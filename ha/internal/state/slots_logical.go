@@ -86,31 +86,40 @@ const LostSlotPrefix = "lost:"
 // FormerSlotPosition is the position of a slot's consumer under an earlier leader; 0 if there was
 // no such slot.
 func (v *View) FormerSlotPosition(slot string) uint64 {
-	return max(publishedSlotPosition(&v.Store.Cluster.Status, slot), v.Internal.FormerSlots[slot])
+	ours := v.LocalSystemID() // empty if pg_control cannot be read
+	if f, ok := v.Internal.FormerSlots[slot]; ok && (ours == "" || ours == f.SystemID) {
+		return f.Position
+	}
+	return publishedSlotPosition(&v.Store.Cluster.Status, slot)
 }
 
 func publishedSlotPosition(s *dcs.Status, slot string) uint64 {
 	return max(s.Slots[slot], s.Slots[LostSlotPrefix+slot])
 }
 
-// foldFormerSlots remembers the logical slots that the store has forgotten by a wipe or a restore,
-// because a leader that lacks one would otherwise create it again. It forgets a slot when /status
-// names it again or the configuration does not. A member without data forgets all, as it may found
-// a new cluster.
-func foldFormerSlots(v *View, before *dcs.Status, isRestored bool) {
-	var kept map[string]uint64
+// FormerSlot is what /status said of a logical slot before the store was wiped or restored.
+type FormerSlot struct {
+	SystemID string // of the cluster that had the slot
+	Position uint64
+}
+
+// foldFormerSlots remembers the logical slots that the store has forgotten, because a leader that
+// lacks one would otherwise create it again. It forgets a slot when /status names it again, or the
+// configuration does not. before is the previous read.
+func foldFormerSlots(v *View, before *dcs.Cluster, isRestored bool) {
+	var kept map[string]FormerSlot
 	for _, s := range v.Settings.Slots.Permanent {
-		at := v.Internal.FormerSlots[s.Name]
-		if isRestored {
-			at = max(at, publishedSlotPosition(before, s.Name))
+		f := v.Internal.FormerSlots[s.Name]
+		if at := publishedSlotPosition(&before.Status, s.Name); isRestored && at != 0 && before.Initialize != nil {
+			f = FormerSlot{SystemID: before.Initialize.SystemID, Position: at}
 		}
-		if at == 0 || s.Physical() || v.NeedsData() || publishedSlotPosition(&v.Store.Cluster.Status, s.Name) != 0 {
+		if f.Position == 0 || s.Physical() || publishedSlotPosition(&v.Store.Cluster.Status, s.Name) != 0 {
 			continue
 		}
 		if kept == nil {
-			kept = map[string]uint64{}
+			kept = map[string]FormerSlot{}
 		}
-		kept[s.Name] = at
+		kept[s.Name] = f
 	}
 	v.Internal.FormerSlots = kept
 }

@@ -14,9 +14,9 @@ import (
 //evidence:consumers
 func TestSlotsAreRememberedAcrossAWipe(t *testing.T) {
 	type read struct {
-		store                   string
-		entry                   string // in the slots of /status; empty if there is none
-		isUnlisted, hasLostData bool
+		store                    string
+		entry                    string // in the slots of /status; empty if there is none
+		isUnlisted, hasOtherData bool
 	}
 	known, empty := read{store: "old", entry: "cdc"}, read{store: "new"}
 	for name, test := range map[string]struct {
@@ -28,15 +28,17 @@ func TestSlotsAreRememberedAcrossAWipe(t *testing.T) {
 		"lost before":       {[]read{{store: "old", entry: "lost:cdc"}, empty}, true},
 		"never created":     {[]read{{store: "old"}, empty}, false},
 		"removed and added": {[]read{known, empty, {store: "new", isUnlisted: true}, empty}, false},
-		"new cluster":       {[]read{known, empty, {store: "new", hasLostData: true}, empty}, false},
+		"new cluster":       {[]read{known, empty, {store: "new", hasOtherData: true}}, false},
 		"published again":   {[]read{known, empty, {store: "new", entry: "cdc"}, empty}, false},
 	} {
 		v := &View{}
 		for _, r := range test.reads {
 			v.Local.Known = true
-			v.Local.Obs = postgres.Observation{DataDir: postgres.DataDirReady, SQL: &postgres.SQLFacts{}}
-			if r.hasLostData {
-				v.Local.Obs.DataDir = postgres.DataDirEmpty
+			v.Local.Obs = postgres.Observation{
+				DataDir: postgres.DataDirReady, Control: &postgres.Control{SystemID: "1"}, SQL: &postgres.SQLFacts{},
+			}
+			if r.hasOtherData {
+				v.Local.Obs.Control.SystemID = "2"
 			}
 			v.Settings.Slots.Permanent = nil
 			if !r.isUnlisted {
@@ -44,6 +46,9 @@ func TestSlotsAreRememberedAcrossAWipe(t *testing.T) {
 				v.Settings.Slots.Permanent = []settings.PermanentSlot{{NamedSlot: slot}}
 			}
 			c := dcs.Cluster{StoreID: r.store, Config: &dcs.Config{}}
+			if r.store == "old" {
+				c.Initialize = &dcs.Initialize{SystemID: "1"}
+			}
 			if r.entry != "" {
 				c.Status.Slots = map[string]uint64{r.entry: 5}
 			}

@@ -139,9 +139,8 @@ type ViewInternal struct {
 	// LostRoster are all members from before a [LostPause]. It is not a field of that, because
 	// [PauseView] was released as a comparable type.
 	LostRoster []dcs.RosterEntry `json:",omitempty"`
-	// FormerSlots are the positions of the logical slots that /status named before the store was
-	// wiped or restored, and does not name now.
-	FormerSlots map[string]uint64 `json:",omitempty"`
+	// FormerSlots are the logical slots that a wipe or restore of the store has taken from /status.
+	FormerSlots map[string]FormerSlot `json:",omitempty"`
 	// Outside is the last former member that was found running without a key in this store.
 	Outside OutsideMember `json:",omitzero"`
 	// MissedWAL is whether the last leader may have written on after this member was shut down.
