@@ -143,8 +143,8 @@ func TestCopyOfAnIdleFailoverSlot(t *testing.T) {
 	})
 }
 
-// TestLostSlotStaysLostAfterAWipe promotes a standby without a copy of the slot, after the store has
-// lost /status. A new slot would let the consumer skip changes without noticing.
+// TestLostSlotStaysLostAfterAWipe promotes a standby without a copy of the slot, after the store
+// has lost /status. A new slot would let the consumer skip changes without noticing.
 func TestLostSlotStaysLostAfterAWipe(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -179,7 +179,8 @@ func TestLostSlotStaysLostAfterAWipe(t *testing.T) {
 
 func (c *cluster) awaitSlotInStatus(entry string) {
 	c.t.Helper()
-	c.awaitStatusKey("/status names "+entry, func(status string) bool { return strings.Contains(status, `"`+entry+`"`) })
+	quoted := `"` + entry + `"`
+	c.awaitStatusKey("/status names "+entry, func(status string) bool { return strings.Contains(status, quoted) })
 }
 
 func (c *cluster) awaitStatusKey(what string, holds func(status string) bool) {

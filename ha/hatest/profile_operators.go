@@ -178,7 +178,7 @@ func (w *World) mayBothWrite(x, y *node) bool {
 			return false
 		}
 		l := &n.agent.machine.View().Lease
-		// paused.acquire does not wait for the end of the promises of failsafe mode that n has by then.
+		// paused.acquire does not wait for the end of the failsafe promises that n already has.
 		isOvertaken := l.Auth.ByFailsafe && !n.agent.toWorldTime(l.Auth.Sent).After(w.lastAcquireAt)
 		return l.State == ha.LeaseHeld && l.Auth.Holds(n.agent.now()) && !isOvertaken
 	}
