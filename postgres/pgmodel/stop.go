@@ -140,7 +140,7 @@ func (s *Server) lastCheckpoint(done func()) {
 		s.state = postgres.ControlShuttingDown
 	}
 	takes := s.host.Between(20*time.Millisecond, 400*time.Millisecond) + s.Faults.Slow + s.Faults.LastCheckpoint
-	s.host.Later(takes, s.afterHungClient(func() {
+	s.host.Later(takes, s.afterHungClient(pid, func() {
 		if s.pid == pid {
 			s.whenOver(&s.Faults.HungDisk, func() {
 				if !s.BeingKilled() {
@@ -165,10 +165,11 @@ func (j *Job) drain(pid int, end postgres.LSN) {
 	})
 }
 
-// afterHungClient wraps f so that it waits while a hung client blocks the shutdown checkpoint.
-func (s *Server) afterHungClient(f func()) func() {
+// afterHungClient wraps f so that it waits while a hung client blocks the shutdown checkpoint of
+// that postmaster. The checkpoint of one that has died must not take the place of its successor's.
+func (s *Server) afterHungClient(pid int, f func()) func() {
 	return func() {
-		if s.Faults.HungClient {
+		if s.Faults.HungClient && s.pid == pid {
 			s.blockedCheckpoint = f
 			return
 		}
