@@ -189,9 +189,17 @@ type standbySnapshot struct {
 type poll struct {
 	isOpen    bool // it has no result yet
 	wasPaused bool // the member was paused when it answered
+	// keptPause says that its agent was in maintenance mode, of which the store had lost the record.
+	keptPause bool
 	at        time.Time
 	answer    ha.PeerAnswer
 	log       []pgmodel.Record // the member's WAL when it answered
+}
+
+// hasJustDeclined reports whether the member was paused, or its agent was shutting down, when it
+// answered a moment ago. It may have been resumed since, or a new agent may run there.
+func (p poll) hasJustDeclined(now time.Time) bool {
+	return (p.wasPaused || p.answer.Leaving) && now.Sub(p.at) < rowSettleTime
 }
 
 // rowSettleTime is how long before the decision to lead a row must have been acknowledged to count.
@@ -258,8 +266,11 @@ func (w *World) whyStartIsNotAwaited(n *node, a *agent) exemption {
 	if p.answer.NoData && p.at.Sub(n.cloneEndedAt) <= time.Second {
 		return exemptJustCloned
 	}
-	if p.wasPaused && w.clock.Now.Sub(p.at) < rowSettleTime {
+	if p.hasJustDeclined(w.clock.Now) || a.seesFormerTag(n) {
 		return exemptMayNotLead
+	}
+	if p.keptPause && a.hasWaitedForLeader() {
+		return exemptKeptPause
 	}
 	c, err := w.cluster()
 	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil
@@ -280,10 +291,16 @@ func (w *World) whyFormerLeaderIsNotAwaited(n *node, a *agent, status dcs.Status
 	switch {
 	case w.storeLostAt.After(n.election.at) && uint64(a.n.server.Position().LSN) >= status.Optime:
 		return exemptUnpublished
-	case hasJustReturned && a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now()):
+	case hasJustReturned && a.hasWaitedForLeader():
 		return exemptLateFormerLeader
 	}
 	return ""
+}
+
+// hasWaitedForLeader reports whether the agent has seen no leader key for W.
+func (a *agent) hasWaitedForLeader() bool {
+	v := (*state.View)(a.machine.View())
+	return a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now())
 }
 
 // whyPassedOver returns the exemption under which a may lead although n has more WAL.
@@ -299,7 +316,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptUnreachable
 	case w.keysBar(&c, n) || a.seesFormerTag(n) || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
-	case p.answer.Leaving && w.clock.Now.Sub(p.at) < rowSettleTime: // a new agent may run there already
+	case p.hasJustDeclined(w.clock.Now):
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition

@@ -24,8 +24,10 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 	last.isOpen = true
 	a.polls[name] = last
 	var log []pgmodel.Record
+	var keptPause bool
 	reply := func(answer ha.PeerAnswer) {
 		p := poll{at: w.clock.Now, log: log, wasPaused: slices.Contains(w.settings().PausedMembers, name)}
+		p.keptPause = keptPause
 		if answer.Scope == "sim" && answer.SelfName == name { // else the member itself has not answered
 			p.answer = answer
 		}
@@ -49,6 +51,7 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 		}
 		answer := to.statusReply()
 		answer.Name, log = name, to.server.Log()
+		keptPause = to.agent.machine.View().Settings.Paused && !w.settings().Paused && !w.storeLostAt.IsZero()
 		// To reply, the peer observed its server, and so learns that it can connect again.
 		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 {
 			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
