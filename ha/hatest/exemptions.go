@@ -69,7 +69,7 @@ var (
 		"its tags, disk, watchdog, /sync or /failsafe bar it, it has no member key, or its agent is shutting down, "+
 			"or has just said so, or it was paused when it last answered, less than three seconds ago")
 	exemptKeptPause = newExemption("loss-standby-kept-pause", "C6",
-		"its agent keeps a pause that the store has lost, so its server stays down, and the election has lasted for W")
+		"after a wipe or restore, its agent is still paused and starts no server; the election has lasted for W")
 	exemptNamesake     = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 	exemptReplacedData = newExemption("loss-standby-data-replaced", "C6",
 		"its server is stopped, and an upgrade or its rollback has given the cluster another system identifier")

@@ -189,7 +189,7 @@ type standbySnapshot struct {
 type poll struct {
 	isOpen    bool // it has no result yet
 	wasPaused bool // the member was paused when it answered
-	// keptPause says that its agent was in maintenance mode, of which the store had lost the record.
+	// keptPause says that its agent was in maintenance mode, and the store had lost its keys.
 	keptPause bool
 	at        time.Time
 	answer    ha.PeerAnswer

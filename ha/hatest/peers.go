@@ -51,7 +51,7 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 		}
 		answer := to.statusReply()
 		answer.Name, log = name, to.server.Log()
-		keptPause = to.agent.machine.View().Settings.Paused && !w.settings().Paused && !w.storeLostAt.IsZero()
+		keptPause = to.agent.machine.View().Settings.Paused && !w.storeLostAt.IsZero()
 		// To reply, the peer observed its server, and so learns that it can connect again.
 		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 {
 			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
