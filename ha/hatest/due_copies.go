@@ -72,7 +72,7 @@ func (d duty) canStream(n, l *node) bool {
 func (d duty) whyNoStream(n, l *node) exemption {
 	s, o, log := n.server, n.server.Observe(), n.server.Log()
 	hasData := o.DataDir == postgres.DataDirReady
-	isPrefix := len(log) > 0 && l.server.Has(log[len(log)-1])
+	isPrefix := len(log) > 0 && l.server.Has(log[len(log)-1]) && !mustRecoverPastFork(o, s.Position().Timeline)
 	switch {
 	case n.agent == nil || !n.Reaches(l.name) || l.server.Faults.RefusesSessions:
 		return exemptCopyUnreachable
@@ -101,6 +101,17 @@ func (d duty) whyNoStream(n, l *node) exemption {
 		return exemptCopyDelayed
 	}
 	return ""
+}
+
+// mustRecoverPastFork reports whether a standby's minimum recovery point lies past the fork to the
+// timeline of its own WAL, so that it cannot start. pg_rewind writes such a point if its source has
+// made no checkpoint since its promotion.
+func mustRecoverPastFork(o postgres.Observation, own postgres.Timeline) bool {
+	if o.Control == nil || o.Target == nil || o.Target.Timeline != own {
+		return false
+	}
+	fork, hasForked := o.Target.History.SwitchPoint(o.Control.MinRecoveryTimeline)
+	return hasForked && o.Control.MinRecoveryEnd > fork
 }
 
 // delaysClone reports whether clones of n have failed so often before the hold that the next one
