@@ -71,9 +71,9 @@ func (w *fileWatch) check() (harm error) {
 	return harm
 }
 
-// scratchFiles are those that their writers rename: drafts, and the working files of etcd and of
-// pgBackRest.
-var scratchFiles = regexp.MustCompile(`\.etcd$|/spool$|\.tmp|/pg_internal\.init|/pg_stat_tmp$|/\.[^/]+$`)
+// scratchFiles are those that their writers rename: drafts, and the working files of etcd, of
+// pgBackRest and of a test restore, which the schedule may start during any round.
+var scratchFiles = regexp.MustCompile(`\.etcd$|/spool$|\.restoring$|\.tmp|/pg_internal\.init|/pg_stat_tmp$|/\.[^/]+$`)
 
 // eachFile skips the files that vanish meanwhile.
 func eachFile(root string, visit func(fileIdentity, string)) error {

@@ -20,7 +20,9 @@ func TestARenamedOrOverwrittenFileIsHarm(t *testing.T) {
 	write := func(name, text string) error { return os.WriteFile(at(name), []byte(text), 0o600) }
 	var w fileWatch
 	err := errors.Join(write("16384", ""), write("16385", ""), write("map.tmp", ""), write("log.1", "last week"),
-		w.noteTree(dir), w.keep(at("log.1")), os.Rename(at("map.tmp"), at("map")), write("16384", "a new row"))
+		os.Mkdir(at("data.restoring"), 0o700), write("data.restoring/backup_label", ""),
+		w.noteTree(dir), w.keep(at("log.1")), os.Rename(at("map.tmp"), at("map")), write("16384", "a new row"),
+		os.Rename(at("data.restoring/backup_label"), at("data.restoring/backup_label.old")))
 	if err := errors.Join(err, w.check()); err != nil {
 		t.Fatalf("what a server does is no harm: %v", err)
 	}
