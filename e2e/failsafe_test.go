@@ -144,6 +144,10 @@ func memberRefuses(s *faultRun) {
 	if !strings.Contains(output, "failsafe mode: "+s.other.Name) || !strings.Contains(output, "502") {
 		s.t.Errorf("the demotion does not say that %s refused", s.other.Name)
 	}
+	// With a ttl of 5 s, a busy machine may not finish the fast shutdown in time.
+	if strings.Contains(output, "switching to immediate shutdown") {
+		s.noteImmediateShutdown()
+	}
 	reconnect()
 	s.patchConfig(s.other, map[string]any{"failsafe_mode": true})
 }

@@ -121,11 +121,15 @@ func hungBackend(s *faultRun) {
 	s.awaitNewLeader(s.leader)
 }
 
-// awaitForcedStop waits for the end of a server that commits until the guard's SIGQUIT. That signal
-// ends the WAL senders too, so it counts as a crash.
+// awaitForcedStop waits for the end of a server that commits until the guard's SIGQUIT.
 func (s *faultRun) awaitForcedStop() {
 	s.t.Helper()
 	s.awaitServerExit(s.leader)
+	s.noteImmediateShutdown()
+}
+
+// noteImmediateShutdown counts the leader's stop as a crash, as SIGQUIT ends the WAL senders too.
+func (s *faultRun) noteImmediateShutdown() {
 	for _, a := range s.workload.All() {
 		if a.Server == s.index(s.leader) {
 			s.crashedAt = max(s.crashedAt, a.Sent)
