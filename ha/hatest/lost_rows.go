@@ -300,7 +300,7 @@ func (w *World) whyFormerLeaderIsNotAwaited(n *node, a *agent, status dcs.Status
 // hasWaitedForLeader reports whether the agent has seen no leader key for W.
 func (a *agent) hasWaitedForLeader() bool {
 	v := (*state.View)(a.machine.View())
-	return a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now())
+	return !v.Vacancy.Since.IsZero() && a.now().Sub(v.Vacancy.Since) >= v.LongestTTL(a.now())
 }
 
 // whyPassedOver returns the exemption under which a may lead although n has more WAL.
