@@ -20,8 +20,8 @@ type state struct {
 	hold  func(c *cluster, m *member) held
 	expectation
 
-	// noticedAfter is how long the manual gives the agents to notice the state, if that is longer
-	// than usualNotice.
+	// noticedAfter is how long the manual gives the agents to notice the state. If it is zero, the
+	// event comes after usualNotice, even on a store with longer loops.
 	noticedAfter time.Duration
 	// isBrief says that the event follows at once, and so doctor is asked before the state begins.
 	isBrief bool

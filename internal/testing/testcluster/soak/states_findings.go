@@ -24,9 +24,11 @@ func findingStates() []state {
 	return []state{
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
-		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads, expectation: expectation{
-			lacksStandby: []string{lostPrimary}, strictLosesTTL: []string{switchover}, mayRefuse: true,
-		}},
+		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
+			noticedAfter: usualNotice, // one loop begins the probe, and the next one publishes its result
+			expectation: expectation{
+				lacksStandby: []string{lostPrimary}, strictLosesTTL: []string{switchover}, mayRefuse: true,
+			}},
 		{name: "restart-pending", hold: raiseConnections},
 		{name: "connections-full", hold: fillConnections},
 		{name: "paused-member", place: onStandby, hold: pauseMember,

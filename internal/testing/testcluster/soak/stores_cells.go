@@ -74,7 +74,7 @@ func storeCells() (cells []cell) {
 // onSettledStore begins and ends a cell with a primary that holds its key, and needs no failsafe.
 func onSettledStore(play action) action {
 	return func(c *cluster, ctx context.Context) error {
-		return runSteps(ctx, c.connectToStore, c.awaitVoters, c.awaitLeaderKey,
+		return runSteps(ctx, c.connectToStore, c.awaitVoters, c.awaitLeaderKey, c.awaitFailsafe(true),
 			func(ctx context.Context) error { return play(c, ctx) }, c.awaitLeaderKey)
 	}
 }
@@ -103,6 +103,17 @@ func (c *cluster) awaitLeaderKey(ctx context.Context) error {
 		return nil
 	}
 	return runSteps(ctx, c.AwaitEtcdMembers, c.awaiting("the leader key", sequence(c.checkLeader, holdsKey)))
+}
+
+// awaitFailsafe waits for the key, because failsafe_mode has no effect until the leader has written it.
+func (c *cluster) awaitFailsafe(isOn bool) step {
+	return c.awaiting("failsafe_mode to apply", func(ctx context.Context) error {
+		key, err := c.Store.Get(ctx, c.Key("failsafe"))
+		if err == nil && (key != nil && strings.Contains(key.Value, c.Turn.Leader.Name)) != isOn {
+			return fmt.Errorf("its key is %+v", key)
+		}
+		return err
+	})
 }
 
 // outlastKeys lets every lease and session expire that is not renewed from now on.
@@ -138,15 +149,8 @@ func restartingPrimary(play action) action {
 func withoutFailsafe(play action) action {
 	return func(c *cluster, ctx context.Context) error {
 		set := func(isOn bool) step {
-			isApplied := func(ctx context.Context) error {
-				key, err := c.Store.Get(ctx, c.Key("failsafe"))
-				if err == nil && (key != nil && strings.Contains(key.Value, c.Turn.Leader.Name)) != isOn {
-					return fmt.Errorf("its key is %+v", key)
-				}
-				return err
-			}
 			return sequence(c.tanistctl("edit-config", "--force", "-s", fmt.Sprint("failsafe_mode=", isOn)),
-				c.awaiting("failsafe_mode to apply", isApplied))
+				c.awaitFailsafe(isOn))
 		}
 		return runSteps(ctx, set(false), func(ctx context.Context) error { return play(c, ctx) }, c.awaitLeaderKey,
 			set(true))
