@@ -141,7 +141,7 @@ func diskStates() (all []state) {
 		// The standby's replay fails or waits, or its WAL receiver does.
 		x := expectation{lacksStandby: lostHosts, mayRefuse: true, disablesEtcd: name == "data"}
 		all = append(all,
-			state{name: name + "-full", place: onStandby, expectation: x,
+			state{name: name + "-full", place: onStandby, expectation: x, noticedAfter: usualNotice,
 				hold: func(_ *cluster, m *member) held { return fillDisk(m.Machine.Disks[i]) }},
 			// The agent needs up to 10 s and a loop to notice.
 			state{name: name + "-hung", place: onStandby, expectation: x, noticedAfter: 10*time.Second + usualNotice,
