@@ -19,6 +19,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 )
 
 // MissingError reports that a third-party program is not built or not installed.
@@ -55,8 +57,13 @@ func Install(name, dir string) (string, error) {
 	return InstallFile(source, dir)
 }
 
+// installing keeps a cluster from starting a program that another one is still copying.
+var installing sync.Mutex
+
 // InstallFile is Install for any program.
 func InstallFile(source, dir string) (string, error) {
+	installing.Lock()
+	defer installing.Unlock()
 	name := filepath.Base(source)
 	target := filepath.Join(dir, name)
 	source, err := filepath.EvalSymlinks(source)
@@ -72,7 +79,11 @@ func InstallFile(source, dir string) (string, error) {
 	return target, nil
 }
 
+// copyExecutable blocks forks: a child would inherit the open file, and starting the program would
+// fail with "text file busy".
 func copyExecutable(source, target string) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	in, err := os.Open(source)
 	if err != nil {
 		return err
