@@ -79,12 +79,24 @@ func (s *Consul) Leader(ctx context.Context) (int, error) {
 }
 
 // CheckVoters fails unless each server votes. Autopilot removes a server that was away, and gives
-// its vote back only some time after its return.
+// its vote back only some time after its return. The removed server does not know that, so this
+// uses a request that Consul's leader answers.
 func (s *Consul) CheckVoters(ctx context.Context) error {
-	var voters []string
-	raw, err := s.request(ctx, http.MethodGet, "/v1/status/peers", "")
-	if err := cmp.Or(err, json.Unmarshal(raw, &voters)); err != nil {
+	var raft struct {
+		Servers []struct {
+			Address string
+			Voter   bool
+		}
+	}
+	raw, err := s.request(ctx, http.MethodGet, "/v1/operator/raft/configuration", "")
+	if err := cmp.Or(err, json.Unmarshal(raw, &raft)); err != nil {
 		return fmt.Errorf("list Consul's voters: %w", err)
+	}
+	var voters []string
+	for _, server := range raft.Servers {
+		if server.Voter {
+			voters = append(voters, server.Address)
+		}
 	}
 	if len(voters) < len(s.raftAddresses) {
 		return fmt.Errorf("of Consul's servers %v, only %v vote", s.raftAddresses, voters)

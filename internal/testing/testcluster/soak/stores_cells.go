@@ -64,7 +64,10 @@ func storeCells() (cells []cell) {
 	for _, store := range all {
 		for _, f := range faults {
 			if slices.Contains(f.stores, store) {
-				cells = append(cells, newCell("store/"+store+"/"+f.name, onSettledStore(f.play), store))
+				x := newCell("store/"+store+"/"+f.name, onSettledStore(f.play), store)
+				// A thawed leader of Consul tries for five minutes to invalidate the agents' sessions.
+				x.endsCluster = store == consul && (f.name == "leader-frozen" || f.name == "all-frozen")
+				cells = append(cells, x)
 			}
 		}
 	}
