@@ -51,7 +51,7 @@ func rulesWithCells() []rareRule {
 	}
 	return []rareRule{
 		by("pulse.slots", playing((*cluster).useSlot), handover),
-		by("follow.slots", playing((*cluster).useSlot), handover),
+		by("follow.slots", playing((*cluster).useSlot), handover, "postgres16"), // 17 needs no restart
 		by("start.slot-taken", (*cluster).nameMemberLikeAnother, none, embeddedEtcd),
 		by("start.data-unusable", (*cluster).giveDataToRoot, none),
 		by("start.volume-missing", (*cluster).loseTablespace, none),
