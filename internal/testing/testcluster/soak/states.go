@@ -202,6 +202,11 @@ func (c *cluster) preferForFailover(m *member, isWanted bool) (prefer, undo step
 // usualNotice is two of the agents' loops.
 const usualNotice = 4 * time.Second
 
+// replacementNotice is for a state that a standby finds by a probe. One loop begins the probe, the
+// second publishes its result, and in the third the leader makes another standby synchronous. On
+// Consul and ZooKeeper, noticeTime adds only two of their loops of 10 s.
+const replacementNotice = 10*time.Second + usualNotice
+
 // noticeTime adds the longer loops of Consul and ZooKeeper to a time that the manual names.
 func (s state) noticeTime(ttl time.Duration) time.Duration {
 	if s.noticedAfter == 0 {

@@ -25,8 +25,7 @@ func findingStates() []state {
 		{name: "ignores-reloads", hold: ignoreReloads,
 			expectation: expectation{strictNeedsRepair: []string{lostStandby}}},
 		{name: "standby-ignores-reloads", place: onStandby, hold: ignoreReloads,
-			noticedAfter: usualNotice, // one loop begins the probe, and the next one publishes its result
-			expectation: expectation{
+			noticedAfter: replacementNotice, expectation: expectation{
 				lacksStandby: []string{lostPrimary}, strictLosesTTL: []string{switchover}, mayRefuse: true,
 			}},
 		{name: "restart-pending", hold: raiseConnections},
@@ -141,7 +140,7 @@ func diskStates() (all []state) {
 		// The standby's replay fails or waits, or its WAL receiver does.
 		x := expectation{lacksStandby: lostHosts, mayRefuse: true, disablesEtcd: name == "data"}
 		all = append(all,
-			state{name: name + "-full", place: onStandby, expectation: x, noticedAfter: usualNotice,
+			state{name: name + "-full", place: onStandby, expectation: x, noticedAfter: replacementNotice,
 				hold: func(_ *cluster, m *member) held { return fillDisk(m.Machine.Disks[i]) }},
 			// The agent needs up to 10 s and a loop to notice.
 			state{name: name + "-hung", place: onStandby, expectation: x, noticedAfter: 10*time.Second + usualNotice,
