@@ -108,7 +108,7 @@ func (c *cluster) awaitLeaderKey(ctx context.Context) error {
 	return runSteps(ctx, c.AwaitEtcdMembers, c.awaiting("the leader key", sequence(c.checkLeader, holdsKey)))
 }
 
-// awaitFailsafe waits for the key, because failsafe_mode has no effect until the leader has written it.
+// awaitFailsafe waits for the key, because failsafe_mode has no effect until that is written.
 func (c *cluster) awaitFailsafe(isOn bool) step {
 	return c.awaiting("failsafe_mode to apply", func(ctx context.Context) error {
 		key, err := c.Store.Get(ctx, c.Key("failsafe"))
