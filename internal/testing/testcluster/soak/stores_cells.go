@@ -65,7 +65,7 @@ func storeCells() (cells []cell) {
 		for _, f := range faults {
 			if slices.Contains(f.stores, store) {
 				x := newCell("store/"+store+"/"+f.name, onSettledStore(f.play), store)
-				// A thawed leader of Consul tries for five minutes to invalidate the agents' sessions.
+				// A thawed leader of Consul tries for five minutes to end the agents' sessions.
 				x.endsCluster = store == consul && (f.name == "leader-frozen" || f.name == "all-frozen")
 				cells = append(cells, x)
 			}
