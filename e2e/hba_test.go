@@ -33,13 +33,19 @@ func (c *cluster) rulesOf(n *testcluster.Node) string {
 }
 
 func refusesToCopyRules(c *cluster) {
-	path := filepath.Join(c.standby(c.awaitHealthy()).DataDir, "pg_hba.conf")
+	standby := c.standby(c.awaitHealthy())
+	path := filepath.Join(standby.DataDir, "pg_hba.conf")
 	original, err := os.ReadFile(path)
 	c.must(err)
+	// Not every build has LDAP, and PostgreSQL 19 has removed RADIUS.
+	withSecret := "radius radiusservers=127.0.0.1 radiussecrets=x"
+	if c.query(standby, "SHOW server_version_num") >= "190000" {
+		withSecret = "ldap ldapserver=a ldapbindpasswd=x ldapbasedn=b"
+	}
 	for line, why := range map[string]string{
-		"host reports reporter 192.0.2.0/24 md5":                                    `has the rule "host reports`,
-		"host all all 192.0.2.0/24 ldap ldapserver=a ldapbindpasswd=x ldapbasedn=b": "contains a secret",
-		"host all all 192.0.2.0/24 scarm":                                           "would not start again",
+		"host reports reporter 192.0.2.0/24 md5":  `has the rule "host reports`,
+		"host all all 192.0.2.0/24 " + withSecret: "contains a secret",
+		"host all all 192.0.2.0/24 scarm":         "would not start again",
 	} {
 		c.must(os.WriteFile(path, fmt.Appendf(nil, "%s%s\n", original, line), 0o600))
 		c.checkCtlFails(why, "hba", "add", "host app app 192.0.2.0/24 md5")
