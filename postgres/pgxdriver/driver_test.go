@@ -244,9 +244,9 @@ func testLostConnection(t *testing.T, c *pgtest.Cluster) {
 		t.Errorf("a request over a connection that was lost: %v", err)
 	}
 	for {
-		conn, err := pgxdriver.Connector{}.Connect(deadline(t), params(c))
-		if code(err) == postgres.CodeCannotConnectNow {
-			continue // it re-initialises
+		conn, err := pgxdriver.Connector{}.Connect(ctx, params(c))
+		if err != nil && ctx.Err() == nil {
+			continue // while it reinitializes, the server refuses connections, or resets them
 		}
 		if err != nil {
 			t.Fatalf("connect after the crash of a backend: %v", err)
