@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestHBAWithBootstrapRules uses tanistctl hba on a cluster whose rules came from bootstrap.pg_hba,
@@ -33,13 +34,12 @@ func (c *cluster) rulesOf(n *testcluster.Node) string {
 }
 
 func refusesToCopyRules(c *cluster) {
-	standby := c.standby(c.awaitHealthy())
-	path := filepath.Join(standby.DataDir, "pg_hba.conf")
+	path := filepath.Join(c.standby(c.awaitHealthy()).DataDir, "pg_hba.conf")
 	original, err := os.ReadFile(path)
 	c.must(err)
 	// Not every build has LDAP, and PostgreSQL 19 has removed RADIUS.
 	withSecret := "radius radiusservers=127.0.0.1 radiussecrets=x"
-	if c.query(standby, "SHOW server_version_num") >= "190000" {
+	if pgtest.Major(c.t, c.PGBin) >= 19 {
 		withSecret = "ldap ldapserver=a ldapbindpasswd=x ldapbasedn=b"
 	}
 	for line, why := range map[string]string{
